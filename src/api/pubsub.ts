@@ -79,8 +79,9 @@ export interface TopicPost {
 
 export interface PublishOptions extends CallOptions, RequestOptions {
   /**
-   * Store the message, or reject: with `PUBSUB_NOT_KEPT` if the topic is not durable. Without this option, a node that
-   * has not learned of `keep` yet delivers the message without storing it. @default false
+   * `true`: store the message, or reject with `PUBSUB_NOT_KEPT` if the topic is not durable. `false`: do not wait for a
+   * node that is cut off or behind, which then does not store the message if it has missed `keep`.
+   * @default in a namespace that uses durable topics, such a node holds the message until it has caught up
    */
   readonly mustBeKept?: boolean
 }
@@ -172,7 +173,7 @@ export interface PubSubService {
   publishWithReceipt(topic: string, data: Uint8Array, options?: PublishOptions): Promise<PublishReceipt>
   /**
    * Makes a topic durable, or changes its retention. If `memory` is undefined, deletes the topic's messages and makes
-   * it non-durable.
+   * it non-durable. A namespace's first call needs every member, and otherwise rejects with `NODE_UNREACHABLE`.
    */
   keep(topic: string, memory: TopicMemory | undefined, options?: CallOptions & RequestOptions): Promise<void>
   /** Pages through the messages of a durable topic, from the newest to the oldest. */

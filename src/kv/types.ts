@@ -381,6 +381,8 @@ export interface StreamPage {
 export interface KvStreams {
   /** Whether the stream exists. */
   has(stream: StreamName): boolean
+  /** Whether the namespace has a stream of this kind: the start of its name, up to and including the first colon. */
+  hasAny(namespace: string, kind: string): boolean
   /** The names of a namespace's streams, in no order. */
   names(namespace: string): readonly string[]
   /** The number of streams in all namespaces. Filtering by a name prefix scans all of them. */

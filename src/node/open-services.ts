@@ -51,6 +51,7 @@ import {
   parseScopedName,
   TopicAccess,
   Topics,
+  TopicsLease,
   TransactionMessages,
 } from '../pubsub/index.ts'
 import {
@@ -283,7 +284,13 @@ function createData(
   }
   const rowFeeds = new RowFeeds({ feeds, sql, tables: tableHistories }, queryAt)
   const keyFeeds = new KeyFeeds({ ...core, feeds })
-  const durable = new DurableTopics({ ...core, log: feeds.log, shedders: openShedders(counters, 'topics') })
+  const lease = new TopicsLease(core, { peerId: network.host.peerId })
+  const durable = new DurableTopics({
+    ...core,
+    lease,
+    log: feeds.log,
+    shedders: openShedders(counters, 'topics'),
+  })
   const access = new TopicAccess({ ...core, queryAt, catchUp: (options) => durable.catchUp(options) })
   const messages = new TransactionMessages({ ...core, durable, access })
   const failureLog = new FailureLog(selfId)
@@ -321,7 +328,7 @@ function createData(
     store: dataDir.publishedTopics,
     isDurable: (name) => durable.has(parseScopedName(name)),
   })
-  const pubsub = new PubSub({ ...core, topics, durable, access })
+  const pubsub = new PubSub({ ...core, topics, durable, lease, access })
   const forCallers = {
     database: whenServed(featureLevel, 'database', database),
     batches: whenServed(featureLevel, 'batches', batches),

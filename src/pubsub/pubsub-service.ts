@@ -26,7 +26,7 @@ import {
   type TopicSubscription,
   type TopicsOptions,
 } from '../api/index.ts'
-import { enforce, type Identity, type Quotas } from '../auth/index.ts'
+import { enforce, type Identity, type Payer, type Quotas } from '../auth/index.ts'
 import {
   checkNamespace,
   DEFAULT_NAMESPACE,
@@ -40,6 +40,7 @@ import { callTimeout, DEFAULT_TIMEOUT_MS, principalIn, type Router } from '../cl
 import { DurableSubscription, type DurableSubscriptionInit } from './durable/durable-subscription.ts'
 import type { DurableTopics } from './durable/durable-topics.ts'
 import { parseTopicCursor, type TopicPosition, topicCursorOf } from './durable/topic-cursor.ts'
+import type { TopicsLease } from './durable/topics-lease.ts'
 import { checkMember, checkMessage, checkTopic } from './gossip/checks.ts'
 import type { Topics } from './gossip/topics.ts'
 import type { TopicAccess, TopicRight } from './topic-access.ts'
@@ -49,6 +50,7 @@ interface PubSubComponents {
   readonly consensus: { readonly retired: boolean }
   readonly topics: Topics
   readonly durable: DurableTopics
+  readonly lease: Pick<TopicsLease, 'isNeeded' | 'mustHold' | 'hold'>
   readonly quotas: Quotas
   readonly access: TopicAccess
   readonly router: Pick<Router, 'onLeaderLost'>
@@ -61,24 +63,33 @@ interface PubSubComponents {
  */
 const IDLE_CHECK_MS = 10_000
 
+interface CheckedPublish extends TopicName {
+  /** The topic's name with its namespace. */
+  readonly name: string
+  readonly payer: Payer
+  readonly authorization: Authorization
+}
+
 type Start = Pick<DurableSubscriptionInit, 'from' | 'liveAt' | 'reset'>
 
 export class PubSub implements NodePubSub {
   readonly #consensus: PubSubComponents['consensus']
   readonly #topics: Topics
   readonly #durable: DurableTopics
+  readonly #lease: PubSubComponents['lease']
   readonly #identity: PubSubComponents['identity']
   readonly #quotas: Quotas
   readonly #access: TopicAccess
   readonly #router: PubSubComponents['router']
 
-  constructor({ consensus, topics, durable, identity, quotas, access, router }: PubSubComponents) {
+  constructor({ consensus, topics, durable, lease, identity, quotas, access, router }: PubSubComponents) {
     this.#consensus = consensus
     this.#router = router
     this.#access = access
     this.#quotas = quotas
     this.#topics = topics
     this.#durable = durable
+    this.#lease = lease
     this.#identity = identity
   }
 
@@ -111,11 +122,25 @@ export class PubSub implements NodePubSub {
       await within(options, (signal) => abortable(verdict, signal))
     }
     const payer = this.#quotas.check(principal, namespace, messages)
-    // Another node may have made the topic durable. Only catch up on request, because plain topics need no quorum.
-    if (options.mustBeKept === true && !this.#durable.has({ namespace, topic }))
-      await this.#durable.catchUp(options)
-    if (this.#durable.has({ namespace, topic })) {
-      await this.#durable.publish({ namespace, topic }, messages, options, { payer, authorization })
+    const publish = { name, namespace, topic, payer, authorization }
+    // Another node may have made the topic durable.
+    if (options.mustBeKept === true && !this.#durable.has(publish)) await this.#durable.catchUp(options)
+    const mayHold = typeof options.mustBeKept !== 'boolean' && !this.#consensus.retired
+    if (!mayHold || !this.#lease.mustHold(namespace) || this.#durable.has(publish))
+      return await this.#send(publish, messages, options)
+    return await this.#lease.hold(namespace, options, async () => {
+      this.#identity.recheck(authorization) // catching up may have revoked it
+      return await this.#send(publish, messages, options)
+    })
+  }
+
+  async #send(
+    publish: CheckedPublish,
+    messages: readonly Uint8Array[],
+    options: PublishOptions,
+  ): Promise<PublishReceipt> {
+    if (this.#durable.has(publish)) {
+      await this.#durable.publish(publish, messages, options, publish)
       return { stored: true }
     }
     if (options.mustBeKept === true) {
@@ -125,7 +150,7 @@ export class PubSub implements NodePubSub {
       const message = 'this node is no longer a member of its cluster; publish through another one'
       throw new DebrosError('RAFT_NO_LEADER', message, { retryable: true })
     }
-    const sent = this.#topics.publish(name, ownCopies(messages))
+    const sent = this.#topics.publish(publish.name, ownCopies(messages))
     if (sent !== undefined) await sentInTime(sent, options)
     return { stored: false }
   }
@@ -183,7 +208,9 @@ export class PubSub implements NodePubSub {
     const subscription = new DurableSubscription(this.#durable.pages, live, {
       name: { namespace, topic },
       ...start,
-      catchUp: (limits) => this.#durable.catchUp(limits),
+      catchUp: async () => {
+        if (this.#lease.isNeeded(namespace)) await this.#durable.catchUp({})
+      },
       reauthorize: () => reauthorize(this.#identity, authorization),
       ...(needsRule && { authorize: checkRule }),
     })
@@ -236,6 +263,7 @@ export class PubSub implements NodePubSub {
     const prefix = prefixOf(namespace)
     const names = await within(options, (signal) => abortable(this.#topics.names(prefix), signal))
     const used = names.map((name) => name.slice(prefix.length))
+    if (options.kept === true && this.#lease.isNeeded(namespace)) await this.#durable.catchUp(options)
     const durable = options.kept === true ? this.#durable.pages.topics(namespace) : []
     await reauthorize(this.#identity, { principal, needs: [] }) // the rights are checked below, for each topic
     const topics = durable.length === 0 ? used : [...new Set([...used, ...durable])].sort()

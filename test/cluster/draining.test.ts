@@ -122,13 +122,13 @@ describe('when the node fails', () => {
   })
 })
 
-test('drain - a lagging node learns that the topic is durable, and a cut-off one drains a plain topic', async () => {
+test('drain - a lagging node learns that the topic is durable, and drains a plain namespace without waiting', async () => {
   const rig = await startRig(0)
   onTestFinished(() => rig.stop())
   const { leader, follower } = rig.nodes
-  const [durable, plain] = await Promise.all(
-    ['jobs', 'news'].map((topic) => follower.pubsub.subscribe(topic)),
-  )
+  await leader.pubsub.keep('first', { count: 10 })
+  const durable = await follower.pubsub.subscribe('jobs')
+  const plain = await follower.pubsub.subscribe('news', { namespace: 'plain' })
   const resume = await rig.pause()
   await plain.drain()
   expect(await Array.fromAsync(plain)).toEqual([])

@@ -249,7 +249,7 @@ test('private topics - a node that is cut off admits nobody', { tags: 'ci' }, as
   }
   const heard = collect(await pubsub.subscribe('shop/1', { ...options, timeoutMs: 10_000 }))
   cluster.isolate(position)
-  await pubsub.publish('shop/1', Buffer.from('local'))
+  await pubsub.publish('shop/1', Buffer.from('local'), { mustBeKept: false })
   await expect(pubsub.subscribe('shop/1', options)).rejects.toMatchObject({ outcome: 'not-applied' })
   expect(heard.texts()).toEqual([])
   cluster.heal()

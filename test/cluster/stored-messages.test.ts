@@ -11,12 +11,14 @@ import { startGateway } from './gateway.ts'
 import { startRig } from './withdrawal/rig.ts'
 
 const DATA = Buffer.from('x')
+const FLAGS = { true: ['--must-be-kept'], false: ['--no-must-be-kept'] }
 const CI = { tags: 'ci' }
 
 test('mustBeKept - a partitioned node does not acknowledge a message that it cannot store', CI, async () => {
   await using cluster = await startCluster()
   const position = await cluster.leader()
   const [leader, away] = [0, 1].map((step) => cluster.nodes[(position + step) % 3].node)
+  await leader.pubsub.keep('first', { count: 10 })
   cluster.isolate((position + 1) % 3)
   await leader.pubsub.keep('orders', { count: 10 })
   await expect(
@@ -24,9 +26,6 @@ test('mustBeKept - a partitioned node does not acknowledge a message that it can
   ).rejects.toMatchObject({
     outcome: 'not-applied',
     retryable: true,
-  })
-  expect(await away.pubsub.publishWithReceipt('orders', DATA), 'plain topics need no quorum').toEqual({
-    stored: false,
   })
   cluster.heal()
   await away.pubsub.publish('orders', DATA, { mustBeKept: true })
@@ -38,6 +37,7 @@ test('mustBeKept - a lagging node catches up, in the library, the gateway and th
   onTestFinished(() => rig.stop())
   const { leader, follower } = rig.nodes
   const { text: apiKey } = await leader.identity.issue()
+  await leader.pubsub.keep('first', { count: 10 })
   await rig.caughtUp()
   const bootstrapPeers = [rig.follower.peer]
   await using client = newClient({ appName: 'default', bootstrapPeers, apiKey })
@@ -65,8 +65,17 @@ test('mustBeKept - a lagging node catches up, in the library, the gateway and th
       socket.send(JSON.stringify({ op: 'publish', id: '1', topic, data: 'eA==', must_be_kept }))
       return JSON.parse(await once(socket, 'message').then(([data]) => data))
     },
+    topicSocket: async (topic, mustBeKept) => {
+      const query = `topic=${topic}&format=envelope${mustBeKept === undefined ? '' : `&must_be_kept=${mustBeKept}`}`
+      const socket = new WebSocket(`${rig.follower.gateway}/v1/pubsub/ws?${query}`, { headers })
+      onTestFinished(() => socket.terminate())
+      await once(socket, 'open')
+      socket.send('x')
+      const echo = String(await once(socket, 'message').then(([data]) => data))
+      return echo === 'publish_error' ? { code: 'PUBSUB_NOT_KEPT' } : { stored: 'cursor' in JSON.parse(echo) }
+    },
     command: async (topic, mustBeKept) => {
-      const args = ['pubsub', 'publish', topic, 'x', '--json', ...(mustBeKept ? ['--must-be-kept'] : [])]
+      const args = ['pubsub', 'publish', topic, 'x', '--json', ...(FLAGS[mustBeKept] ?? [])]
       const { out, error } = await debrosWith('', args, {
         BOOTSTRAP_PEERS: rig.follower.peer,
         DEBROS_API_KEY: apiKey,
@@ -74,27 +83,21 @@ test('mustBeKept - a lagging node catches up, in the library, the gateway and th
       return /not durable/.test(error) ? { code: 'PUBSUB_NOT_KEPT' } : { stored: JSON.parse(out).stored > 0 }
     },
   }
-  for (const [topic, publish] of Object.entries(publishers)) {
-    expect(await publish(topic, false), topic).toMatchObject({ stored: false })
+  const all = Object.entries(publishers)
+  for (const [topic, publish] of all) {
+    expect(await publish(topic), topic).toMatchObject({ stored: false })
     expect(await publish(topic, true).catch((error) => error), topic).toMatchObject({
       code: 'PUBSUB_NOT_KEPT',
     })
-    const resume = await rig.pause()
-    await leader.pubsub.keep(topic, { count: 10 })
-    setTimeout(resume, 200)
-    expect(await publish(topic, true), topic).toMatchObject({ stored: true })
-    expect((await leader.pubsub.history(topic)).messages, topic).toHaveLength(topic === 'batch' ? 2 : 1)
   }
-})
-
-test("mustBeKept - a topic's WebSocket reports a message that is not stored", async () => {
-  await using cluster = await startCluster({ nodes: 1 })
-  const [{ node }] = cluster.nodes
-  const { url } = await startGateway(() => node)
-  const headers = { 'x-api-key': (await node.identity.issue()).text }
-  const socket = new WebSocket(`${url}/v1/pubsub/ws?topic=plain&must_be_kept=true`, { headers })
-  onTestFinished(() => socket.terminate())
-  await once(socket, 'open')
-  socket.send('x')
-  expect(String(await once(socket, 'message').then(([data]) => data))).toBe('publish_error')
+  const resume = await rig.pause()
+  await Promise.all(all.map(([topic]) => leader.pubsub.keep(topic, { count: 10 })))
+  for (const [topic, publish] of all)
+    expect(await publish(topic, false), topic).toMatchObject({ stored: false })
+  const held = all.map(([topic, publish]) => Promise.all([publish(topic, true), publish(topic)]))
+  setTimeout(resume, 500)
+  for (const [i, [topic]] of all.entries()) {
+    expect(await held[i], topic).toMatchObject([{ stored: true }, { stored: true }])
+    expect((await leader.pubsub.history(topic)).messages, topic).toHaveLength(topic === 'batch' ? 4 : 2)
+  }
 })

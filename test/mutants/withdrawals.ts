@@ -82,11 +82,43 @@ export const WITHDRAWALS: readonly Bug[] = [
     title: 'a publisher is told something wrong about a durable topic',
     mutants: [
       {
+        what: 'keep succeeds while a cut-off node still has its lease',
+        edits: [
+          edit(
+            'src/pubsub/durable/topics-lease.ts',
+            'await this.#notCaughtUp(EXPIRED_MS)',
+            'await this.#notCaughtUp(LEASE_MS / 10)',
+          ),
+        ],
+        caughtBy: [
+          unit(
+            'cluster/missed-keep',
+            'missed keep - a cut-off leader neither acknowledges nor delivers a message',
+          ),
+        ],
+      },
+      {
+        what: 'a retry of the first keep does not wait for every member',
+        edits: [
+          edit(
+            'src/pubsub/durable/topics-lease.ts',
+            'if (streams.has({ namespace, name: KNOWN })) return',
+            'if (streams.hasAny(namespace, MARKER)) return',
+          ),
+        ],
+        caughtBy: [
+          unit(
+            'cluster/missed-keep',
+            'missed keep - the first topic of a namespace needs every member, however often it is tried',
+          ),
+        ],
+      },
+      {
         what: 'a lagging node says that the topic is not durable',
         edits: [
           edit(
             'src/pubsub/pubsub-service.ts',
-            'options.mustBeKept === true && !this.#durable.has({ namespace, topic })',
+            'options.mustBeKept === true && !this.#durable.has(publish)',
             'false',
           ),
         ],

@@ -11,8 +11,8 @@ import { createSqlScratch, type SqlValue } from '../../sql/index.ts'
 import { asAsync, bytesFromJson, invalidBackup, linesIn, type OpenedBackup, partOf } from '../format/index.ts'
 
 export interface RestorePlan {
-  /** The backup's namespaces, and whether each has a database and key-value data. */
-  readonly namespaces: ReadonlyMap<string, { hasSql: boolean; hasKeys: boolean }>
+  /** The backup's namespaces, and whether each has a database, key-value data and durable topics. */
+  readonly namespaces: ReadonlyMap<string, { hasSql: boolean; hasKeys: boolean; hasTopics: boolean }>
   /**
    * The access data to restore (API keys, grants and so on). If a single namespace is restored, only that namespace's
    * rows.
@@ -36,7 +36,7 @@ export async function planRestore(
   database: Pick<DatabaseService, 'examine'>,
   { namespace: wanted, signal }: Pick<RestoreOptions, 'namespace' | 'signal'>,
 ): Promise<RestorePlan> {
-  const namespaces = new Map<string, { hasSql: boolean; hasKeys: boolean }>()
+  const namespaces = new Map<string, { hasSql: boolean; hasKeys: boolean; hasTopics: boolean }>()
   const access: AccessRow[] = []
   let deploymentsLevel: number | undefined
   let keysOf: string | undefined
@@ -60,7 +60,7 @@ export async function planRestore(
     }
     const { namespace, kind } = part
     if (wanted !== undefined && namespace !== wanted) continue
-    const about = namespaces.get(namespace) ?? { hasSql: false, hasKeys: false }
+    const about = namespaces.get(namespace) ?? { hasSql: false, hasKeys: false, hasTopics: false }
     namespaces.set(namespace, about)
     if (kind === 'sql') {
       about.hasSql = true
@@ -73,7 +73,7 @@ export async function planRestore(
           })
         })
     } else if (kind === 'topics') {
-      for await (const line of linesIn(file)) topicLineOf(line)
+      for await (const line of linesIn(file)) if ('keep' in topicLineOf(line)) about.hasTopics = true
     } else {
       if (namespace !== keysOf && about.hasKeys)
         throw invalidBackup(`the keys of ${namespace} are not in one place`)

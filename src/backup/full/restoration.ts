@@ -33,7 +33,10 @@ const BATCH_MESSAGE_BYTES = 640 * 1024
 export interface RestorationComponents {
   readonly database: Pick<DatabaseService, 'load'>
   readonly storage: Pick<StorageService, 'get' | 'list' | 'batch'>
-  readonly kept: Pick<DurableTopics, 'pages' | 'replace' | 'addOld' | 'noteOrigins'>
+  readonly kept: Pick<
+    DurableTopics,
+    'pages' | 'catchUp' | 'announce' | 'replace' | 'addOld' | 'noteOrigins' | 'spread'
+  >
   readonly sql: Pick<SqlMachine, 'stats'>
   readonly access: AccessCopy
   readonly deployments: Pick<DeploymentStore, 'restore'>
@@ -67,8 +70,10 @@ export class Restoration {
 
   /** Restores the backup, or only `namespace` if given. */
   async run({ about, files }: OpenedBackup, namespace: string | undefined): Promise<void> {
+    await this.#announceTopics()
     // Restore owners and rights first, so that nobody can claim a namespace after its data is restored.
     await this.#restoreAccess(about.cluster, namespace ?? about.namespace)
+    await this.#announceTopics() // of the namespaces that were deleted until now
     await this.#clear()
     const groups = new Groups(files, this.#plan)
     for await (const { kind, namespace: name, file, rest } of groups) {
@@ -80,8 +85,9 @@ export class Restoration {
       } else await this.#restoreTopics(name, linesOf(rest, topicLineOf), about)
       this.done.push(`${PART_NAMES[kind]} of ${name}`)
     }
-    for (const [name, origins] of this.#origins)
-      await this.#components.kept.noteOrigins(name, origins, this.#limits)
+    const { kept } = this.#components
+    for (const [name, origins] of this.#origins) await kept.noteOrigins(name, origins, this.#limits)
+    if (this.#origins.size > 0) await kept.spread()
     // Last, so that every holder that may have read replaced data loses its lock.
     for (const name of this.#plan.namespaces.keys())
       await revokeLocks(this.#components.storage, asMaintainer(name, this.#limits))
@@ -94,6 +100,14 @@ export class Restoration {
       for await (const line of linesIn(file))
         await this.#components.deployments.restore(deploymentItemOf(line))
     }
+  }
+
+  /** Call this before any data is replaced, because it fails if a member is down. */
+  async #announceTopics(): Promise<void> {
+    const { kept, namespaceChanges } = this.#components
+    await kept.catchUp(this.#limits)
+    for (const [name, { hasTopics }] of this.#plan.namespaces)
+      if (hasTopics && namespaceChanges.deletedMs(name) === undefined) await kept.announce(name, this.#limits)
   }
 
   async #restoreAccess(cluster: Parameters<AccessCopy['foreignTo']>[0], namespace: string | undefined) {

@@ -54,6 +54,7 @@ export function addPubSubCommand(context: CommandContext, style: PubSubStyle = {
     .option('--file <file>', 'read the message from a file')
     .option('--lines', 'publish each line of standard input as it arrives')
     .option('--must-be-kept', 'fail unless the message is stored in a durable topic')
+    .option('--no-must-be-kept', 'do not wait for a node that may have missed "keep"')
     .hook('preAction', () => {
       const { file, lines } = publish.opts<PublishOptions>()
       const given = [publish.args[1], file, lines].filter((one) => one !== undefined)

@@ -190,15 +190,11 @@ export class RemotePubSub extends RemoteService implements NetworkPubSub {
     data: Uint8Array,
     options: NetworkPublishOptions,
   ): SentBuffer | Promise<PublishReceipt> {
-    const {
-      namespace = this.context.namespace,
-      timeoutMs = this.context.timeoutMs,
-      mustBeKept = false,
-    } = options
+    const { namespace = this.context.namespace, timeoutMs = this.context.timeoutMs, mustBeKept } = options
     if (isBuffered(topic, data, options))
       return this.#buffers.add({ topic, namespace, timeoutMs, mustBeKept }, data)
     this.#buffers.flush()
-    return this.#publish(ClientPublish.encode({ topic, data }), options)
+    return this.#publish(ClientPublish.encode({ topic, data, neverHeld: mustBeKept === false }), options)
   }
 
   /** The method for retries is the one that only accepts durable topics, so it also serves `mustBeKept`. */

@@ -12,6 +12,8 @@ import { PUBLISHED_TOGETHER_MAX } from '../../wire/index.ts'
 /** The protobuf field tags of ClientPublishAll. */
 const TOPIC = (1 << 3) | 2
 const DATA = (2 << 3) | 2
+/** The field `never_held`, with the value true. */
+const NEVER_HELD = [3 << 3, 1]
 const TAG_BYTES = 1
 const LENGTH_BYTES_MAX = 4
 
@@ -26,7 +28,7 @@ interface BufferHead {
   readonly topic: string
   readonly namespace: string
   readonly timeoutMs: number
-  readonly mustBeKept: boolean
+  readonly mustBeKept: boolean | undefined
 }
 
 export interface PublishBuffer extends BufferHead {
@@ -83,7 +85,7 @@ export class PublishBuffers {
 
   #begin(head: BufferHead, bytes: number): OpenBuffer {
     const topic = encoder.encode(head.topic)
-    const space = this.#spaceFor(TAG_BYTES + LENGTH_BYTES_MAX + topic.length + bytes)
+    const space = this.#spaceFor(NEVER_HELD.length + TAG_BYTES + LENGTH_BYTES_MAX + topic.length + bytes)
     const { topic: name, namespace, timeoutMs, mustBeKept } = head
     const sent = Promise.withResolvers<void>()
     const buffer = {
@@ -97,6 +99,7 @@ export class PublishBuffers {
       messages: 0,
     }
     put(space, TOPIC, topic)
+    if (mustBeKept === false) for (const byte of NEVER_HELD) space.bytes[space.used++] = byte
     space.waiting += 1
     const flush = (): void => {
       if (this.#open === buffer) this.flush()

@@ -8,6 +8,8 @@ import { readCommand } from '../codec/command-codec.ts'
 export const sqlScope = (namespace: string): ReadScope => ({ machine: 'sql', namespace })
 /** The read scope of a namespace's keys. It excludes durable topics, although they are in the same store. */
 export const keysScope = (namespace: string): ReadScope => ({ machine: 'kv', namespace })
+/** The read scope of the list of durable topics, in all namespaces. It excludes their messages. */
+export const TOPICS_SCOPE = keysScope('_streams')
 
 export function scopesOf(kv: Pick<KvMachine, 'appliedIndex'>): Scopes {
   return { of: scopeOf, appliedIndex: (machine) => (machine === 'kv' ? kv.appliedIndex : 0) }
@@ -38,6 +40,7 @@ function commandScope(data: Uint8Array): WriteScope {
     case 'kv-expiry':
       return { machine: 'kv' }
     case 'streams':
+      return command.streams.operations.some(({ kind }) => kind === 'keep') ? TOPICS_SCOPE : 'none'
     case 'kv-followed':
     case 'rows-followed':
     case 'changes-delivered':

@@ -88,6 +88,7 @@ export class RepairingKvMachine implements KvMachine {
 
   readonly streams: KvStreams = {
     has: (stream) => this.#machine.streams.has(stream),
+    hasAny: (namespace, kind) => this.#machine.streams.hasAny(namespace, kind),
     names: (namespace) => this.#machine.streams.names(namespace),
     size: (prefix) => this.#machine.streams.size(prefix),
     read: (stream, query) => this.#read(() => this.#machine.streams.read(stream, query)),

@@ -3,7 +3,7 @@
 import { keyText } from '../keys.ts'
 import { readStream } from '../streams/read-stream.ts'
 import { firstOffset, type StreamHead } from '../streams/stream-head.ts'
-import { headKey, isHeadKey, isHeadOf, streamOfHead } from '../streams/stream-keys.ts'
+import { headKey, isHeadKey, isHeadOf, kindOfHead, streamOfHead } from '../streams/stream-keys.ts'
 import type { KvEntry, KvStreams, StreamName, StreamPage, StreamQuery, StreamRecord } from '../types.ts'
 import type { KeyWatchers } from './key-watchers.ts'
 import type { RunningDatabase } from './running-database.ts'
@@ -18,6 +18,8 @@ export class StoredStreams implements KvStreams {
   readonly #appliedIndex: () => number
   /** The stored key of every stream's head (its summary record), as strings. */
   #heads = new Set<string>()
+  /** The number of streams of each namespace and kind. */
+  readonly #kinds = new Map<string, number>()
   readonly #recent = new RecentRecords()
 
   constructor(database: RunningDatabase, watchers: KeyWatchers, appliedIndex: () => number) {
@@ -28,6 +30,10 @@ export class StoredStreams implements KvStreams {
 
   has(stream: StreamName): boolean {
     return this.#heads.has(keyText(headKey(stream)))
+  }
+
+  hasAny(namespace: string, kind: string): boolean {
+    return this.#kinds.has(`${namespace}:${kind}`)
   }
 
   names(namespace: string): readonly string[] {
@@ -72,14 +78,24 @@ export class StoredStreams implements KvStreams {
   see(touched: TouchedKey): void {
     this.knownHeads.see(touched)
     const { name, written, present } = touched
-    if (!written || !isHeadKey(name)) return
+    if (!written || !isHeadKey(name) || present === this.#heads.has(name)) return
     if (present) this.#heads.add(name)
     else this.#heads.delete(name)
+    this.#count(name, present ? 1 : -1)
+  }
+
+  #count(head: string, change: number): void {
+    const kind = kindOfHead(head)
+    const count = (this.#kinds.get(kind) ?? 0) + change
+    if (count === 0) this.#kinds.delete(kind)
+    else this.#kinds.set(kind, count)
   }
 
   /** Call this after the database's content was replaced. `heads` are the keys of all stream heads, from `readHeads`. */
   replaced(heads: Set<string>): void {
     this.#heads = heads
+    this.#kinds.clear()
+    for (const head of heads) this.#count(head, 1)
     this.knownHeads.clear()
     this.#recent.clear()
   }

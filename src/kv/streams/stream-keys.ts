@@ -28,6 +28,11 @@ export function isHeadOf(storedKey: string, prefix: string): boolean {
   return storedKey.startsWith(prefix, storedKey.indexOf(':', HEADS.length) + 1)
 }
 
+/** Given the key of a stream's head, returns `namespace:kind:`. See `KvStreams.hasAny`. */
+export function kindOfHead(storedKey: string): string {
+  return storedKey.slice(HEADS.length, storedKey.indexOf(':', storedKey.indexOf(':', HEADS.length) + 1) + 1)
+}
+
 /** Extracts a stream's namespace and name from the key of its head. */
 export function streamOfHead(storedKey: Uint8Array): StreamName {
   const text = new TextDecoder().decode(storedKey.subarray(HEADS.length))

@@ -39,14 +39,12 @@ export interface DurableSubscriptionInit {
   /** A reset event to deliver before any other event. */
   readonly reset?: Extract<ReplayEvent, { type: 'reset' }>
   /** Resolves once this node has every acknowledged message. */
-  readonly catchUp: (options: { readonly timeoutMs?: number }) => Promise<unknown>
+  readonly catchUp: () => Promise<void>
   /** Called after stored messages were read, see `reauthorize` in `api/access`. An error ends the subscription. */
   readonly reauthorize: () => Promise<void> | undefined
   /** Awaited before each delivery. A rejection ends the subscription. */
   readonly authorize?: () => Promise<void>
 }
-
-const PLAIN_CATCH_UP_MS = 2_000
 
 export class DurableSubscription extends EventStream<ReplayEvent> implements TopicSubscription<ReplayEvent> {
   readonly #topics: DurablePages
@@ -207,11 +205,7 @@ export class DurableSubscription extends EventStream<ReplayEvent> implements Top
   }
 
   async drain(): Promise<void> {
-    const isDurable = (): boolean => this.#topics.has(this.#init.name)
-    // A lagging node may not know that the topic is durable. But a plain topic must drain without a quorum.
-    await this.#init.catchUp(isDurable() ? {} : { timeoutMs: PLAIN_CATCH_UP_MS }).catch((error: unknown) => {
-      if (isDurable()) throw error
-    })
+    await this.#init.catchUp()
     this.#drainIndex ??= this.#topics.appliedIndex
     await this.#live.drain()
   }

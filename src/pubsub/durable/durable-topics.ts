@@ -56,6 +56,7 @@ import {
   type TopicOrigin,
   type TopicPosition,
 } from './topic-cursor.ts'
+import type { TopicsLease } from './topics-lease.ts'
 
 const METHOD = 'topics/write'
 const { keptTopicsMax, keptMessagesMax, keptBytesMax, keptBytesDefault } = PUBSUB_LIMITS
@@ -69,6 +70,7 @@ interface DurableTopicsComponents extends ProposerComponents {
   readonly shedders: LoadShedders
   readonly logTime: Pick<LogTime, 'stamp'>
   readonly quotas: Quotas
+  readonly lease: Pick<TopicsLease, 'announce' | 'invalidate'>
 }
 
 /** A write to durable topics. */
@@ -155,9 +157,23 @@ export class DurableTopics {
     const operations: StreamOperation[] = [{ kind: 'keep', stream: streamName(name.topic), limits }]
     if (limits === undefined) operations.push(forgetOrigin(name.topic))
     const payer = this.has(name) ? undefined : quotas.check(principalIn(options), name.namespace)
+    if (limits !== undefined || this.has(name)) await this.announce(name.namespace, options, authorization)
     await this.#write({ namespace: name.namespace, operations }, options, authorization, { payer })
-    // Wait until this node has applied the change, so that later publishes through it see that the topic is durable.
-    await this.catchUp(options)
+    // Also if the topic was durable already: the call that made it so may not have got this far.
+    await this.spread()
+  }
+
+  /** Prepares a namespace for durable topics. The first time, this needs every member. Call {@link catchUp} first. */
+  async announce(namespace: string, options: CallOptions, authorization = OWN_WORK): Promise<void> {
+    await this.#components.lease.announce(namespace, options, (stream) => {
+      const operations = [{ kind: 'keep', stream, limits: { count: 1, bytes: 1 } }] as const
+      return this.#write({ namespace, operations }, { ...options, requestId: undefined }, authorization)
+    })
+  }
+
+  /** Resolves once no node treats a topic as plain that is durable now. */
+  spread(): Promise<void> {
+    return this.#components.lease.invalidate()
   }
 
   /** Waits until this node has applied all acknowledged writes, and returns the read index. */
@@ -217,7 +233,10 @@ export class DurableTopics {
     return page?.records[0]?.offset
   }
 
-  /** Replaces a topic with an empty one, or deletes the topic if `limits` is undefined. */
+  /**
+   * Replaces a topic with an empty one, or deletes the topic if `limits` is undefined. For a new topic, call {@link
+   * announce} before, and {@link spread} afterwards.
+   */
   async replace({ namespace, topic }: TopicName, limits: StreamLimits | undefined, options: CallOptions) {
     const stream = streamName(topic)
     const operations: StreamOperation[] = [{ kind: 'keep', stream, limits: undefined }, forgetOrigin(topic)]

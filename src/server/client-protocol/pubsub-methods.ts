@@ -41,8 +41,8 @@ import { DELIVERY_PACER } from './delivery-pacer.ts'
 const PUBLISH_ALL_LIMITS = { limits: { data: PUBLISHED_TOGETHER_MAX } }
 const readAll = (bytes: Uint8Array): ClientPublishAll => ClientPublishAll.decode(bytes, PUBLISH_ALL_LIMITS)
 const readOne = (bytes: Uint8Array): ClientPublishAll => {
-  const { topic, data } = ClientPublish.decode(bytes)
-  return { topic, data: [data] }
+  const { topic, data, neverHeld } = ClientPublish.decode(bytes)
+  return { topic, data: [data], neverHeld }
 }
 
 /** Chunks are coalesced up to this size, below which copying costs less than an extra write. */
@@ -141,11 +141,11 @@ export const PUBSUB_METHODS: ClientMethods = {
 
 function publisher(read: (bytes: Uint8Array) => ClientPublishAll, more: { mustBeKept?: true }): ClientMethod {
   return async ({ services }, bytes, call) => {
-    const { topic, data } = decodeFrame('message', () => read(bytes))
+    const { topic, data, neverHeld } = decodeFrame('message', () => read(bytes))
     const { stored } = await services.pubsub.publishAllWithReceipt(
       topic,
       data,
-      Object.assign(optionsOf(call), more),
+      Object.assign(optionsOf(call), neverHeld && { mustBeKept: false }, more),
     )
     return Uint8Array.of(Number(stored))
   }

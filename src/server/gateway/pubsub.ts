@@ -28,6 +28,9 @@ const MESSAGE = z.object({
 export const NEEDS_SOCKET =
   'this path requires a WebSocket; a proxy must forward the Upgrade and Connection headers'
 
+const MUST_BE_KEPT =
+  'true: reject a message unless a durable topic stores it. false: do not wait for a node that may have missed `keep`'
+
 export const PUBSUB_ROUTES: readonly Route[] = [
   post('/v1/pubsub/publish', {
     summary: 'Publish a message to the subscribers on all nodes',
@@ -35,10 +38,7 @@ export const PUBSUB_ROUTES: readonly Route[] = [
       schema: z.object({
         topic: z.string().min(1),
         data_base64: z.string().min(1).meta({ pattern: BASE64.source }),
-        must_be_kept: z
-          .boolean()
-          .optional()
-          .describe('Reject the message unless it is stored in a durable topic'),
+        must_be_kept: z.boolean().optional().describe(MUST_BE_KEPT),
       }),
       refusal: 'invalid body: expected {topic,data_base64}',
     },
@@ -149,7 +149,7 @@ export const PUBSUB_ROUTES: readonly Route[] = [
       presence: z.boolean().describe('Join the presence list of the topic as member_id'),
       member_id: 'With presence: your member ID',
       member_meta: 'With presence: JSON metadata that other members receive',
-      must_be_kept: z.boolean().describe('Reject your messages unless they are stored in a durable topic'),
+      must_be_kept: z.boolean().describe(MUST_BE_KEPT),
       from: 'Durable topics: replay the messages after this cursor (or from `start`), then stream new ones',
       since:
         'When reconnecting: the timestamp of your last message. A notice reports possibly missed messages',

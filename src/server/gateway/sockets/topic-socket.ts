@@ -29,7 +29,7 @@ export async function openTopicSocket(call: SocketCall): Promise<OpenedSocket> {
   const format = formatFor(query, protocolsIn(request.headers['sec-websocket-protocol']), gateway.wsFormat)
   const member = memberIn(query)
   const since = sinceIn(query)
-  const mustBeKept = flagIn(query, 'must_be_kept', { isStrict: true })
+  const mustBeKept = query.has('must_be_kept') ? flagIn(query, 'must_be_kept', { isStrict: true }) : undefined
   const from = query.get('from') ?? undefined
   const all = { ...options, from, ...(member !== undefined && { member, presence: true }) }
   const subscription = await gateway.subscribe(topic, all)
@@ -67,7 +67,7 @@ interface TopicSocketInit {
   readonly subscription: TopicReader
   /** For a reconnecting client: the time of the last message that it received from the topic. */
   readonly since: number | undefined
-  readonly mustBeKept: boolean
+  readonly mustBeKept: boolean | undefined
 }
 
 class TopicSocket {

@@ -16,6 +16,7 @@ function keptTopic(limits: { readonly count: number; readonly bytes: number; rea
   const components = {
     log: 'l',
     rpc: { handle: () => {} },
+    lease: { announce: async () => {} },
     kv: { streams: { read: async () => ({ limits }), has: () => true, size: () => 1 } },
     identity: { sharerOf: () => undefined },
     shedders: { writes: { run: () => Promise.reject(new DebrosError('RAFT_BUSY', REACHED_THE_LOG)) } },

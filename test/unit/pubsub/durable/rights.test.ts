@@ -20,6 +20,7 @@ function node() {
       names: async (prefix: string) => [`${prefix}public`, `${prefix}secret`],
     },
     durable: { pages },
+    lease: { isNeeded: () => false },
     identity: {
       admit: () => {},
       decide: (_: unknown, _right: string, { topic }: { topic: string }) =>
