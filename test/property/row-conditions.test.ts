@@ -119,6 +119,8 @@ test.each([
   ],
   [{ tables: ['k'], where: [['rowid', 1]] }, 'no watched table has a column "rowid"'],
   [{ tables: ['v'] }, 'v is a view'],
+  [{ tables: ['t', 'v'] }, 'v is a view'],
+  [{ tables: ['later', 'f'] }, 'f is a virtual table'],
   [{ tables: ['f'] }, 'f is a virtual table'],
   [{ tables: ['sqlite_schema'] }, 'sqlite_schema is an internal table'],
 ])('conditions on rows - %j can never be met, so it is refused', async ({ tables, where = [] }, message) => {
@@ -146,7 +148,7 @@ test('conditions on rows - tables that may still be created, and some without th
   run('CREATE TABLE u (b)')
   run('CREATE VIEW v AS SELECT * FROM t')
   await check({ where })
-  await check({ tables: ['t', 'u', 'v'], where })
+  await check({ tables: ['t', 'u'], where })
   await check({ tables: ['u', 'later'], where })
   await expect(check({ tables: ['u'], where })).rejects.toThrow('no watched table')
 })

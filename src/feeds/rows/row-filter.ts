@@ -54,10 +54,10 @@ export function selectionOf(
     where.length === 0 || conditionsOn(table).every((condition) => condition(values, rowId))
   const checkSchema = (): void => {
     const named = schema().tables.filter(({ name }) => hasTable(name))
+    if (names !== undefined) for (const table of named) checkReports(table)
     const found = new Set(named.map(({ name }) => name.toLowerCase()))
     // Check the columns only if all named tables exist, because a missing table may later be created with any columns.
-    if (names === undefined || names.isSubsetOf(found))
-      checkTables(named, { columns, isNamed: names !== undefined })
+    if (names === undefined || names.isSubsetOf(found)) checkTables(named, columns)
   }
   if (names === undefined && where.length === 0) {
     return { hasTable, meets, select: (events) => events, check: () => {} }
@@ -90,24 +90,22 @@ export function selectedTables({ tables }: SchemaDescription, { hasTable }: RowS
   return tables.filter(({ name, type, columns }) => type === 'table' && columns.length > 0 && hasTable(name))
 }
 
+/** Throws for a named table that would stay silent, whatever happens to its rows. */
+function checkReports({ name, type }: DescribedTable): void {
+  if (type === 'table') return
+  const what = type === 'internal' ? 'an internal table' : type === 'view' ? 'a view' : 'a virtual table'
+  throw invalidFilter(
+    `${name} is ${what}, whose changes are not reported; subscribe to a query that reads it (\`live\`)`,
+  )
+}
+
 /**
  * Throws if none of the tables can ever report a row that meets the conditions. `tables` are all the tables that the
  * filter selects.
  */
-function checkTables(
-  tables: readonly DescribedTable[],
-  { columns, isNamed }: { readonly columns: readonly string[]; readonly isNamed: boolean },
-): void {
+function checkTables(tables: readonly DescribedTable[], columns: readonly string[]): void {
   const reporting = tables.filter(({ type }) => type === 'table')
-  const [other] = tables
-  if (reporting.length === 0) {
-    if (!isNamed || other === undefined) return
-    const what =
-      other.type === 'internal' ? 'an internal table' : other.type === 'view' ? 'a view' : 'a virtual table'
-    throw invalidFilter(
-      `${other.name} is ${what}, whose changes are not reported; subscribe to a query that reads it (\`live\`)`,
-    )
-  }
+  if (reporting.length === 0) return
   if (reporting.some((table) => columns.every((column) => hasColumn(table, column)))) return
   const column = columns.find((one) => !reporting.some((table) => hasColumn(table, one)))
   if (column === undefined) throw invalidFilter('no watched table has all columns of the conditions')
