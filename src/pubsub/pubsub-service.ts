@@ -246,10 +246,16 @@ export class PubSub implements NodePubSub {
     const restored = from && (await this.#durable.restoredPosition(name, from, options))
     if (restored !== undefined) return { from: restored, liveAt }
     const isOther = from?.log !== undefined && from.log !== this.#durable.pages.log
-    if (from === undefined || (from.index <= index && !isOther)) return { from, liveAt }
-    const message = 'the cluster was restored to an earlier state, or the cursor is from another one'
+    const isReplaced = from !== undefined && (from.index > index || isOther)
+    // Only a durable topic issues cursors with an offset.
+    const isDeleted = from?.offset !== undefined && !this.#durable.pages.has(name)
+    if (!isReplaced && !isDeleted) return { from, liveAt }
     const cursor = topicCursorOf({ index: liveAt }, this.#durable.pages.log)
-    return { from: { index: liveAt }, liveAt, reset: resetEvent(cursor, 'data-replaced', message) }
+    const message = 'the cluster was restored to an earlier state, or the cursor is from another one'
+    const reset = isReplaced
+      ? resetEvent(cursor, 'data-replaced', message)
+      : resetEvent(cursor, 'history-gone', 'the topic is no longer durable, and its messages were deleted')
+    return { from: { index: liveAt }, liveAt, reset }
   }
 
   async topics(options: TopicsOptions = {}): Promise<readonly string[]> {

@@ -151,3 +151,20 @@ test('kept topics - they are listed without subscribers only on request, by ever
     await vi.waitFor(async () => expect(await pubsub.topics({ namespace, kept: true })).toContain('archive'))
   }
 })
+
+test('kept topics - resuming a deleted topic reports the gap, also to a handler without onEvent', async () => {
+  const pubsub = clientOf(0).pubsub()
+  await pubsub.keep('deleted', { count: 10 })
+  for (const text of ['seen', 'missed']) await pubsub.publish('deleted', text)
+  const from = (await pubsub.history('deleted')).messages[0].cursor
+  await pubsub.keep('deleted', undefined)
+  const events = await take(await pubsub.subscribe('deleted', { from }), 1)
+  expect(events).toMatchObject([{ type: 'reset', reason: 'history-gone' }])
+  const [errors, texts] = [[], []]
+  await pubsub.subscribe('deleted', (_, data) => texts.push(textOf({ data })), {
+    from,
+    onError: ({ code }) => errors.push(code),
+  })
+  await pubsub.publish('deleted', 'later')
+  await expect.poll(() => [errors, texts]).toEqual([['PUBSUB_MESSAGES_LOST'], ['later']])
+})

@@ -74,8 +74,8 @@ export interface NetworkSubscribeOptions extends NetworkCallOptions {
   /** Also emit presence events (join, leave, update), beginning with the current members. @default false */
   readonly presence?: boolean | undefined
   /**
-   * When subscribing with a handler, receives all events other than messages, most importantly `lost`. @default they
-   * are ignored
+   * When subscribing with a handler, receives all events other than messages, most importantly `lost`. @default a
+   * certain loss goes to `onError`, as `PUBSUB_MESSAGES_LOST`
    */
   readonly onEvent?: ((event: Exclude<TopicEvent, { type: 'message' }>) => void) | undefined
   /**
@@ -89,8 +89,8 @@ export interface NetworkReplayOptions extends Omit<NetworkSubscribeOptions, 'onE
   /** Replay the messages after this cursor, or all retained messages. A `reset` event reports a gap. */
   readonly from: Cursor | 'start'
   /**
-   * When subscribing with a handler, receives all events other than messages, most importantly `reset`. @default they
-   * are ignored
+   * When subscribing with a handler, receives all events other than messages, most importantly `reset`. @default a
+   * reset goes to `onError`, as `PUBSUB_MESSAGES_LOST`
    */
   readonly onEvent?: (event: Exclude<ReplayEvent, { type: 'message' }>) => void
 }
@@ -299,7 +299,7 @@ function isBuffered(topic: string, data: Uint8Array, { signal, requestId }: Netw
 async function handle(
   subscription: StreamSubscription,
   handler: AnyHandler,
-  { onEvent = () => {}, onError = console.error }: StreamOptions,
+  { onEvent = throwIfLost, onError = console.error }: StreamOptions,
 ): Promise<void> {
   const { topic } = subscription
   try {
@@ -314,6 +314,14 @@ async function handle(
   } catch (error) {
     onError(toError(error))
   }
+}
+
+/** A `lost` event without a count follows every failover, and often means no loss. */
+function throwIfLost(event: ReplayEvent): void {
+  const count = event.type === 'reset' ? 'some' : event.type === 'lost' ? event.messages : undefined
+  if (count === undefined) return
+  const message = `this subscriber has missed ${count} of the topic's messages, and continues after them; pass \`onEvent\` to handle such gaps`
+  throw new DebrosError('PUBSUB_MESSAGES_LOST', message)
 }
 
 /** An event as the node sends it. Each stream starts with `begin`, which has the cursor for resuming a durable topic. */
