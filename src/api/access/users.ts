@@ -121,8 +121,14 @@ interface CredentialsFile {
   readonly warnings: readonly string[]
 }
 
-/** Reads and parses a credentials file. Rejects with `CREDENTIALS_FILE_UNREADABLE` or `CREDENTIALS_FILE_INVALID`. */
-export async function readCredentialsFile(file: string): Promise<CredentialsFile> {
+/**
+ * Reads and parses a credentials file. Rejects with `CREDENTIALS_FILE_UNREADABLE` or `CREDENTIALS_FILE_INVALID`. Unlike
+ * rqlite, it rejects a user without a password by default, because anybody could sign in by guessing the name.
+ */
+export async function readCredentialsFile(
+  file: string,
+  { allowEmptyPasswords = false }: { readonly allowEmptyPasswords?: boolean } = {},
+): Promise<CredentialsFile> {
   let text: string
   let mode: number
   try {
@@ -136,7 +142,13 @@ export async function readCredentialsFile(file: string): Promise<CredentialsFile
   const users = parseUsers(text, (warning) => warnings.push(warning))
   for (const { username, password } of users.values()) {
     const user = `user ${JSON.stringify(username)} of the credentials file`
-    if (username !== ANYBODY && password === '') warnings.push(`${user} has an empty password`)
+    if (username !== ANYBODY && password === '') {
+      if (!allowEmptyPasswords)
+        throw invalid(
+          `${JSON.stringify(username)} has no password; set one, or give its permissions to "*", which is everybody`,
+        )
+      warnings.push(`${user} has an empty password`)
+    }
     if (username.trim() !== username) warnings.push(`${user} has spaces around the name`)
   }
   if ((mode & 0o077) !== 0 && process.platform !== 'win32') {

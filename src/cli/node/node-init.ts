@@ -201,9 +201,10 @@ export async function readUsers(
   { authFile, joinAs }: Pick<NodeConfig, 'authFile' | 'joinAs'>,
   logger: Logger,
   unknownUser: () => Error,
+  options?: Parameters<typeof readCredentialsFile>[1],
 ): Promise<Authorization> {
   if (authFile === undefined) return {}
-  const { authorizer, warnings } = await readCredentialsFile(authFile)
+  const { authorizer, warnings } = await readCredentialsFile(authFile, options)
   for (const warning of warnings) logger.warn({}, warning)
   if (joinAs === undefined) return { authorizer }
   const joinCredentials = authorizer.credentialsOf(joinAs)

@@ -67,7 +67,9 @@ async function startRqlited(
   for (const note of line.notes) logger.info({}, note)
   const [authFile, joinAs] = [line.values.auth || undefined, line.values['join-as'] || undefined]
   const unknown = `-join-as: there is no user ${JSON.stringify(joinAs)} in ${authFile}`
-  const authorization = await readUsers({ authFile, joinAs }, logger, () => rejectFlags(unknown))
+  const authorization = await readUsers({ authFile, joinAs }, logger, () => rejectFlags(unknown), {
+    allowEmptyPasswords: true,
+  })
   const leaders = await leadersOf(line, env, logger)
   const discovery = leaders?.discovery ?? (await discoveryOf(line, env))
   const outbound = await readOutboundInit(

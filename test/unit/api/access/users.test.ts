@@ -145,11 +145,20 @@ describe('reading it', () => {
     expect(warnings).toEqual([])
   })
 
-  test('a file that others may read, and empty passwords - cause warnings', async () => {
+  test.each(['', ',"password":""'])('a user without a password - is rejected: %j', async (password) => {
+    const file = join(await temporaryDirectory(), 'auth.json')
+    await writeFile(file, `[{"username":"*"},{"username":"bob"${password},"perms":["all"]}]`)
+    await expect(readCredentialsFile(file)).rejects.toMatchObject({
+      code: 'CREDENTIALS_FILE_INVALID',
+      message: expect.stringContaining('"bob" has no password'),
+    })
+  })
+
+  test("a file that others may read, and rqlite's empty passwords - cause warnings", async () => {
     const file = join(await temporaryDirectory(), 'auth.json')
     await writeFile(file, '[{"username":"bob","perms":["query"]},{"username":"*"}]')
     await chmod(file, 0o640)
-    const { warnings } = await readCredentialsFile(file)
+    const { warnings } = await readCredentialsFile(file, { allowEmptyPasswords: true })
     expect(warnings).toEqual([expect.stringContaining('"bob"'), expect.stringContaining('chmod 600')])
   })
 
