@@ -1,4 +1,5 @@
 /** Reads a configuration file, and maps its keys to settings. */
+import { isDeepStrictEqual } from 'node:util'
 import { parseDocument, visit } from 'yaml'
 import { errorMessage, suggest } from '../../base/index.ts'
 import type { Problem } from './problems.ts'
@@ -18,7 +19,7 @@ export interface ConfigDocument {
   /** Values by setting. Keys without a value are omitted. */
   readonly values: ReadonlyMap<SettingPath, FileValue>
   readonly problems: readonly Problem[]
-  /** Keys that are overridden by another spelling of the same setting. */
+  /** Keys that repeat the value of another spelling of the same setting. */
   readonly overruled: readonly { readonly key: string; readonly by: string }[]
 }
 
@@ -99,11 +100,16 @@ function readMapping(root: Record<string, unknown>): ConfigDocument {
   const keyOf = new Map<SettingPath, string>()
   for (const { key, path, value } of canonicalFirst) {
     const by = keyOf.get(path)
-    if (by !== undefined) overruled.push({ key, by })
-    else {
+    if (by === undefined) {
       keyOf.set(path, key)
       values.set(path, fileValue(value))
-    }
+    } else if (isDeepStrictEqual(fileValue(value), values.get(path))) overruled.push({ key, by })
+    else
+      problems.push({
+        path: key,
+        message: `means the same as ${by}, but has another value`,
+        hint: 'keep one of them',
+      })
   }
   return { values, problems, overruled }
 }

@@ -278,9 +278,15 @@ discovery:
     expect(warnings).toEqual([])
   })
 
-  test('two spellings - the one in its section counts, with a warning', () => {
+  test('two spellings with different values - are rejected', () => {
+    expect(() => yaml('data_dir: /a\nnode:\n  data_dir: /b\n')).toThrow(
+      'data_dir: means the same as node.data_dir, but has another value; keep one of them',
+    )
+  })
+
+  test('two spellings with one value - give a warning', () => {
     const { config, warnings } = yaml(
-      'data_dir: /a\nnode:\n  data_dir: /b\nlogging:\n  output_file: /x\n  file: /y\n',
+      'data_dir: /b\nnode:\n  data_dir: /b\nlogging:\n  output_file: /y\n  file: /y\n',
     )
     expect([config.node.dataDir, config.logging.file]).toEqual(['/b', '/y'])
     expect(warnings).toEqual([
