@@ -1,6 +1,7 @@
 /** What `cluster up` reads and changes on one machine. Each script is complete in itself, and can run again. */
 import { z } from 'zod'
 import { CLUSTER_SECRET_FILE_NAME } from '../../api/access/index.ts'
+import { REQUIRED_SETTINGS_FILE } from '../../node/config/index.ts'
 import { variablesIn } from './backup-url.ts'
 import type { Host } from './cluster-file.ts'
 import { stepFailed } from './errors.ts'
@@ -94,11 +95,15 @@ done
 ${AS_NODE} $program config validate check/node.yaml
 ${AS_NODE} $program version --json`
 
-/** Moves the files of the folder `$1` into place. An empty file stands for none. */
+/**
+ * Moves the files of the folder `$1` into place. An empty file stands for none. They are the operator's whole plan, so the
+ * node must not ask for a setting that they have dropped.
+ */
 const SWAP = `
 cd "$1"; sync
 if [ -e debros ]; then mv -f debros ${EXECUTABLE} || cmp -s debros ${EXECUTABLE}; fi
 ${FILE_NAMES.map((name) => `if [ -s ${name} ]; then cp -p ${name} ${pathOf(name)}.new; mv -f ${pathOf(name)}.new ${pathOf(name)}; else rm -f ${pathOf(name)}; fi`).join('\n')}
+rm -f ${DATA}/${REQUIRED_SETTINGS_FILE}
 sync; cd /; rm -rf "$1"
 ln -sf ${EXECUTABLE} /usr/local/bin/debros || true
 systemctl daemon-reload`

@@ -5,9 +5,11 @@ import type { DebrosNode } from '../../api/index.ts'
 import type { Logger } from '../../base/index.ts'
 import {
   type ConfiguredSecret,
+  checkRequiredSettings,
   type NodeConfig,
   type ResolvedConfig,
   readClusterSecret,
+  recordRequiredSettings,
 } from '../../node/config/index.ts'
 import type { BuildInfo } from '../build-info.ts'
 import { CONTROL_FILE, LISTENER_FILE } from '../connect/local-nodes.ts'
@@ -30,6 +32,7 @@ export interface RunNodeComponents extends ServeNodeComponents {
 /** Runs a node, and returns the exit code. Rejects if the node could not be started. See {@link serveNode}. */
 export async function runNode(resolved: ResolvedConfig, components: RunNodeComponents): Promise<number> {
   const { build } = components
+  await checkRequiredSettings(resolved)
   const config = await withOwnAddress(resolved)
   const { warnings } = resolved
   const { dataDir } = config.node
@@ -55,6 +58,7 @@ export async function runNode(resolved: ResolvedConfig, components: RunNodeCompo
     http: { ...toHttpInit(config, build), remoteUsers: users },
     gateway: config.gateway && toGatewayInit(config.gateway, build),
     started: async (node) => {
+      await recordRequiredSettings(resolved)
       if (!hostsApps) await rm(join(dataDir, CONTROL_FILE), { force: true })
       // Only now, because commands take it as proof that the control file is current.
       await writeFile(join(dataDir, LISTENER_FILE), `${process.pid} ${config.http.host}:${config.http.port}`)

@@ -16,6 +16,7 @@ import { LOGGING_SETTINGS } from './settings/logging.ts'
 import { NETWORK_SETTINGS } from './settings/network.ts'
 import { NODE_SETTINGS } from './settings/node.ts'
 import { RAFT_SETTINGS } from './settings/raft.ts'
+import { DROP_SETTINGS } from './settings/required.ts'
 import { SECURITY_SETTINGS } from './settings/security.ts'
 import type { SettingDefinition } from './settings/setting.ts'
 
@@ -24,6 +25,7 @@ export type { SettingDefinition, SettingKind } from './settings/setting.ts'
 /** All settings, by path. Each has one schema, which validates values from the file, flags and the environment alike. */
 export const SETTINGS = {
   ...NODE_SETTINGS,
+  ...DROP_SETTINGS,
   ...NETWORK_SETTINGS,
   ...HTTP_SETTINGS,
   ...GATEWAY_SETTINGS,

@@ -266,6 +266,41 @@ describe('users', () => {
   })
 })
 
+describe('a restart', () => {
+  /** Starts and stops a node. */
+  async function runOnce(flags: FlagValues) {
+    const { stop, resolved, components } = await prepare(flags)
+    return await runNode(resolved, { ...components, started: () => stop.abort() })
+  }
+  const FILES = {
+    'auth-file': [{ username: 'bob', password: 'hunter2' }],
+    'auto-backup': { version: 1, type: 'file', interval: '1h', sub: { dir: '/backups', name: 'db' } },
+  }
+
+  test.each([
+    ['auth-file', 'http.auth_file'],
+    ['auto-backup', 'database.auto_backup_file'],
+    ['archive-keep', 'database.archive_keep'],
+  ])('with a forgotten --%s - fails, until the setting is dropped', async (flag, setting) => {
+    const data = temporaryDirectory()
+    const file = join(temporaryDirectory(), 'file.json')
+    writeFileSync(file, JSON.stringify(FILES[flag] ?? {}))
+    await runOnce({ data, [flag]: flag in FILES ? file : '2000h' })
+    await expect(runOnce({ data })).rejects.toMatchObject({
+      code: 'CONFIG_INVALID',
+      message: expect.stringMatching(`${setting}: was set .*--${flag}.*--drop-settings ${setting}`),
+    })
+    expect(await runOnce({ data, 'drop-settings': [setting] })).toBe(0)
+    expect(await runOnce({ data })).toBe(0)
+  })
+
+  test('with the default spelt out - drops the setting', async () => {
+    const data = temporaryDirectory()
+    for (const keep of ['2000h', '168h', undefined])
+      expect(await runOnce({ data, 'archive-keep': keep })).toBe(0)
+  })
+})
+
 test('a certificate for other nodes - as configured', async () => {
   const { node, stop, resolved, components } = await prepare({
     'cluster-tls-cert-file': '/c.pem',
