@@ -320,7 +320,7 @@ function walletFindings(answering: readonly Answering[]): Finding[] {
     })),
     ...named(answering, 'openedBySignIn').map((namespace) => ({
       kind: 'logins' as const,
-      problem: `a sign-in has opened the namespace "${namespace}" to every wallet, and anyone can create one`,
+      problem: `a sign-in has opened the namespace "${namespace}" to every wallet, and those that have signed in keep their rights`,
       next: `debros grant '*' none --namespace ${namespace}. To keep it open, name the rights instead of "none"`,
     })),
     ...named(answering, 'claimedByWallets').map((claim) => {
