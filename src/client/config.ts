@@ -67,7 +67,7 @@ const DEFAULT_TIMEOUT_MS = 30_000
 export function defaultClientConfig(appName: string): {
   -readonly [Key in keyof ClientConfig]: ClientConfig[Key]
 } {
-  return { appName, bootstrapPeers: defaultAddresses(), timeoutMs: DEFAULT_TIMEOUT_MS }
+  return { appName, bootstrapPeers: defaultBootstrapPeers(), timeoutMs: DEFAULT_TIMEOUT_MS }
 }
 
 /** Validates the configuration, and fills in defaults. Throws `CLIENT_CONFIG_INVALID` or `NAMESPACE_INVALID`. */
@@ -77,7 +77,7 @@ export function resolveClientConfig(config: ClientConfig): ResolvedClientConfig 
   if (!(timeoutMs > 0)) throw invalid('the time limit must be more than 0')
   const urls = config.url === undefined ? undefined : [config.url].flat().map(checkUrl)
   if (urls && config.bootstrapPeers) throw invalid('give either url or bootstrapPeers, not both')
-  const given = urls ?? config.bootstrapPeers ?? defaultAddresses()
+  const given = urls ?? config.bootstrapPeers ?? defaultBootstrapPeers()
   if (!Array.isArray(given)) throw invalid('bootstrapPeers is a list of addresses')
   const bootstrapPeers = urls ?? given.map(checkAddress)
   if (bootstrapPeers.length === 0) throw invalid('a client needs the address of at least one node')
@@ -179,6 +179,8 @@ const HTTP_PORT = 5001
 const PEER_PORT = 4001
 /** The default WebSocket port, which browsers connect to. */
 const PAGE_PORT = 4101
+/** Matches a multiaddr with a default port for clients, browsers or members. */
+const USUAL_PORT = /\/tcp\/(?:4001|4101|7001)(?:\/|$)/
 
 /** Multiaddrs of the nodes that `debros dev` starts on this machine. A single node listens at the first. */
 const LOCAL_PEERS: readonly string[] = Object.freeze(
@@ -191,53 +193,54 @@ const LOCAL_PAGE_PEERS: readonly string[] = Object.freeze(
 )
 
 /**
- * Multiaddrs of nodes: those in the variable BOOTSTRAP_PEERS, separated by commas; otherwise port 4001 of the hosts in
- * RQLITE_NODES; otherwise nodes on this machine.
+ * Multiaddrs of nodes: those in the variable BOOTSTRAP_PEERS, separated by commas; otherwise those that the URLs in
+ * RQLITE_NODES lead to; otherwise nodes on this machine.
  */
 export function defaultBootstrapPeers(): readonly string[] {
-  if (platform.createTcpPeer === undefined) return LOCAL_PAGE_PEERS
   const peers = givenPeers()
   if (peers.length > 0) return peers
-  const derived = listOf(environment().RQLITE_NODES).flatMap((url) => peerOf(url) ?? [])
-  return derived.length > 0 ? [...new Set(derived)] : LOCAL_PEERS
+  const derived = namedApis().map(({ address }) => address)
+  if (derived.length > 0) return [...new Set(derived)]
+  return platform.createTcpPeer === undefined ? LOCAL_PAGE_PEERS : LOCAL_PEERS
 }
 
-/** Like `defaultBootstrapPeers`, but keeps the address of an API on an unusual port, which is asked when connecting. */
-function defaultAddresses(): readonly string[] {
-  const apis = unusualApis()
-  if (apis.length === 0 || givenPeers().length > 0) return defaultBootstrapPeers()
-  const addressOf = (url: string) => apis.find((api) => api.given === url)?.address ?? peerOf(url) ?? []
-  return [...new Set(listOf(environment().RQLITE_NODES).flatMap(addressOf))]
-}
-
-export interface UnusualApi {
+export interface NamedApi {
   readonly given: string
-  /** As a multiaddr, such as `/ip4/10.0.0.1/tcp/5002/http`. */
+  /**
+   * What a client dials. For an API at port 5001, it is `usualPeer`. Any other node is unlikely to listen there, so it is
+   * the API itself, such as `/ip4/10.0.0.1/tcp/5002/http`, which is asked for the node's port.
+   */
   readonly address: string
   /** The multiaddr of port 4001 on its host. */
   readonly usualPeer: string
 }
 
-/** The URLs in RQLITE_NODES whose port is not 5001. Their nodes are unlikely to listen at port 4001. */
-export function unusualApis(): readonly UnusualApi[] {
-  return listOf(environment().RQLITE_NODES).flatMap((given) => {
-    const [, port] = /:(\d+)(?:[/?][^@]*)?$/.exec(given) ?? []
+/** The URLs in RQLITE_NODES. */
+export function namedApis(): readonly NamedApi[] {
+  return listOf(environment().RQLITE_NODES).map((given) => {
+    const [, port = HTTP_PORT] = /:(\d+)(?:[/?][^@]*)?$/.exec(given) ?? []
     const usualPeer = peerOf(given)
-    if (port === undefined || Number(port) === HTTP_PORT || usualPeer === undefined) return []
-    const address = usualPeer.replace(/\d+$/, `${port}/${given.startsWith('https:') ? 'https' : 'http'}`)
-    return { given, address, usualPeer }
+    if (usualPeer === undefined) throw invalid('RQLITE_NODES must list URLs such as http://10.0.0.1:5001')
+    const api = usualPeer.replace(/\d+$/, `${port}/${given.startsWith('https:') ? 'https' : 'http'}`)
+    return { given, address: Number(port) === HTTP_PORT ? usualPeer : api, usualPeer }
   })
 }
 
 /**
  * Base URLs of nodes' HTTP APIs, for `createDatabaseClient`: those in the variable RQLITE_NODES, separated by commas;
- * otherwise those of the nodes in BOOTSTRAP_PEERS; otherwise a node on this machine.
+ * otherwise those of the nodes in BOOTSTRAP_PEERS; otherwise a node on this machine. Throws `CLIENT_CONFIG_INVALID` if no
+ * such node has its usual port, because port 5001 of its host may then be another cluster's.
  */
 export function defaultDatabaseEndpoints(): readonly string[] {
   const urls = listOf(environment().RQLITE_NODES).map((url) => (url.includes('://') ? url : `http://${url}`))
   if (urls.length > 0) return [...new Set(urls)]
-  const derived = mapAddrsToDatabaseEndpoints(givenPeers())
-  return derived.length > 0 ? derived : [`http://localhost:${HTTP_PORT}`]
+  const peers = givenPeers()
+  if (peers.length === 0) return [`http://localhost:${HTTP_PORT}`]
+  const derived = mapAddrsToDatabaseEndpoints(
+    environment().RQLITE_PORT ? peers : peers.filter((peer) => USUAL_PORT.test(peer)),
+  )
+  if (derived.length > 0) return derived
+  throw invalid('BOOTSTRAP_PEERS does not tell the port of the HTTP API; set RQLITE_NODES or RQLITE_PORT')
 }
 
 /**

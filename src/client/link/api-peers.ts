@@ -1,36 +1,30 @@
 /** Asks a node's HTTP API where that node takes clients, for the URLs in RQLITE_NODES. */
 import { platform } from '#platform'
 import { errorMessage } from '../../base/index.ts'
-import { type UnusualApi, unusualApis } from '../config.ts'
+import { type NamedApi, namedApis } from '../config.ts'
 
 const ASK_MS = 2_000
 
 export class ApiPeers {
   /** The nodes that the URLs have led to. Behind a load balancer, the connection may reach another one than the request. */
   readonly peerIds: Set<string> = new Set()
-  #hasWarned = false
 
   /** The multiaddrs to try for this address, in order. */
   async resolve(address: string, signal: AbortSignal): Promise<readonly string[]> {
-    const all = unusualApis()
-    const api = all.find((one) => one.address === address)
+    const api = /\/https?$/.test(address) ? namedApis().find((one) => one.address === address) : undefined
     if (api === undefined) return [address]
     try {
       return await this.#ask(api, signal)
-    } catch (error) {
-      await Promise.any(all.filter((one) => one !== api).map((one) => this.#ask(one, signal))).catch(() => {})
-      // Port 4001 may belong to another cluster, so it is only for programs whose URLs have never worked.
-      if (this.peerIds.size > 0 || signal.aborted) throw error
-      if (!this.#hasWarned)
-        console.warn(
-          `debros: ${address} from RQLITE_NODES does not name its node (${errorMessage(error)}). Trying ${api.usualPeer}, which may be another cluster; set BOOTSTRAP_PEERS`,
-        )
-      this.#hasWarned = true
-      return [api.usualPeer]
+    } catch (cause) {
+      // Never try port 4001 instead, which may belong to another cluster.
+      throw new Error(
+        `${address} from RQLITE_NODES does not name its node (${errorMessage(cause)}); correct it, or set BOOTSTRAP_PEERS`,
+        { cause },
+      )
     }
   }
 
-  async #ask({ given, usualPeer }: UnusualApi, signal: AbortSignal): Promise<readonly string[]> {
+  async #ask({ given, usualPeer }: NamedApi, signal: AbortSignal): Promise<readonly string[]> {
     const { origin, hostname, username, password } = new URL(
       given.includes('://') ? given : `http://${given}`,
     )

@@ -18,7 +18,7 @@ test('client defaults - arguments win over the environment, and that over nodes 
   expect(defaultBootstrapPeers()).toEqual([
     '/ip4/10.0.0.1/tcp/4001',
     '/ip6/fd00::1/tcp/4001',
-    '/dns/db.example/tcp/4001',
+    '/dns/db.example/tcp/443/https',
   ])
   // The commands accept both forms in this variable, too.
   vi.stubEnv('BOOTSTRAP_PEERS', '10.0.0.9:4001,[fd00::1]:4001')
@@ -33,6 +33,17 @@ test('client defaults - arguments win over the environment, and that over nodes 
   expect(newClient(config).config()).toMatchObject({ bootstrapPeers: ['/ip4/10.0.0.9/tcp/4001'] })
   config.bootstrapPeers = ['/dns4/node/tcp/1']
   expect(newClient(config).config()).toMatchObject({ bootstrapPeers: ['/dns4/node/tcp/1'] })
+})
+
+test('client defaults - never mean a cluster that was not named', () => {
+  const invalid = expect.objectContaining({ code: 'CLIENT_CONFIG_INVALID' })
+  vi.stubEnv('RQLITE_NODES', ':5002')
+  expect(defaultBootstrapPeers).toThrow(invalid)
+  vi.stubEnv('RQLITE_NODES', '')
+  vi.stubEnv('BOOTSTRAP_PEERS', '127.0.0.1:4011')
+  expect(defaultDatabaseEndpoints).toThrow(invalid)
+  vi.stubEnv('RQLITE_PORT', '5011')
+  expect(defaultDatabaseEndpoints()).toEqual(['http://127.0.0.1:5011'])
 })
 
 test('client defaults - HTTP endpoints of multiaddrs', () => {
