@@ -1,5 +1,5 @@
 /** Parsers for option values, shared by several commands. */
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import type { Readable } from 'node:stream'
 import { InvalidArgumentError, Option } from 'commander'
 import {
@@ -80,13 +80,19 @@ export async function readValue(
   return Buffer.concat(chunks)
 }
 
-/** The namespace of the project in this folder, if there is one. */
+/** The namespace of the project in this folder, if there is one. Throws `CONFIG_INVALID` if its file does not tell. */
 export function projectNamespace(): string | undefined {
+  // `cluster exec` runs a command in a shared folder of a member, on behalf of the user's own.
+  const { DEBROS_EXEC_PREFIX, DEBROS_EXEC_NAMESPACE } = process.env
+  if (DEBROS_EXEC_PREFIX) return DEBROS_EXEC_NAMESPACE || undefined
+  if (!existsSync('debros.json')) return undefined
   try {
     const { namespace } = Object(parseWrittenJson(readGivenText('debros.json')))
-    return typeof namespace === 'string' && isNamespace(namespace) ? namespace : undefined
-  } catch {
-    return undefined // "debros deploy" reports a broken file
+    if (typeof namespace === 'string' && isNamespace(namespace)) return namespace
+    throw new Error('"namespace" is missing or invalid')
+  } catch (cause) {
+    const message = `debros.json names no namespace (${errorMessage(cause)}). Correct it, or use --namespace NAME`
+    throw new DebrosError('CONFIG_INVALID', message, { cause })
   }
 }
 

@@ -2,7 +2,6 @@ import { Command } from 'commander'
 import { readBuildInfo } from './build-info.ts'
 import { addCommands } from './commands.ts'
 import { addClientOptions } from './connect/client-options.ts'
-import { warnOfIgnoredAddress } from './connect/ignored-address.ts'
 import { suggestFor, targetOf } from './connect/suggested-command.ts'
 import { EXIT_FAILURE, EXIT_OK } from './exit-codes.ts'
 import type { Io } from './io.ts'
@@ -24,6 +23,13 @@ and with 4 if the outcome of a write is unknown.
 
 export async function main(args: readonly string[]): Promise<void> {
   await runProcess((io) => run(args, io))
+}
+
+/** Whether the command needs an HTTP API, and was given none. */
+function lacksApi(command: Command): boolean {
+  const { api, listTimelines } = command.opts()
+  if (command.name() === 'shell') return api === undefined
+  return command.getOptionValueSource('api') === 'default' && listTimelines === undefined
 }
 
 /** Runs one command line (without the program's own name) and returns the exit code. */
@@ -49,8 +55,8 @@ export async function run(args: readonly string[], io: Io): Promise<number> {
     .version(build.version, '-v, --version')
     .addHelpText('after', HELP)
     .hook('preAction', async (_program, command) => {
+      if (lacksApi(command)) await (await import('./http/find-api.ts')).findApi(command, io)
       suggestFor(targetOf(command, io.env))
-      await warnOfIgnoredAddress(command, io)
     })
   withOutput(program)
   const asksVersion = first === '-v' || first === '--version'

@@ -24,7 +24,7 @@ export function addForeignKeysCommand(context: CommandContext): void {
   const parent = context.program.command('foreign-keys').summary('check and enforce foreign keys')
   parent.description('Checks and enforces the foreign keys of a namespace.').addHelpText('afterAll', HELP)
   const add = (name: string, description: string, act: (call: Call) => Promise<number>) =>
-    onCluster(parent.command(name).description(description), context, act, { usesTables: true })
+    onCluster(parent.command(name).description(description), context, act)
   add('check', 'Reports violations, and whether foreign keys are enforced. Read-only.', check)
   add('on', 'Reports violations, and enforces foreign keys if there are none.', turnOn).option(
     '--force',

@@ -47,7 +47,7 @@ export function addNamespaceCommand(context: CommandContext): void {
   const parent = context.program.command('namespace').summary('list, limit and delete namespaces')
   parent.description('Administers namespaces: the tenants of a cluster.').addHelpText('afterAll', HELP)
   const add = (usage: string, description: string, act: Action) =>
-    onCluster(parent.command(usage).description(description), context, act)
+    onCluster(parent.command(usage).description(description), context, act, { isClusterWide: true })
   add('list', 'Lists the namespaces that you administer, with their usage.', list)
   add('show <name>', 'Shows the usage and limits of a namespace.', show)
   const limiting = add('limit <name>', 'Changes limits, and prints those in force.', limit)

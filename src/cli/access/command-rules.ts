@@ -34,21 +34,16 @@ export function addRulesCommand(context: CommandContext): void {
       "Shows a caller's access to each table, and reports invalid rules and missing indexes. Read-only.",
     )
     .option('--claim <name=value...>', "claims from the end user's sign-in")
-  onCluster(
-    check,
-    context,
-    async (call: CommandCall<CheckOptions>, id?: string) => {
-      // Imported lazily, so that help and usage errors do not wait for the server modules to load.
-      const { checkRules, readClaim } = await import('../../auth/index.ts')
-      const caller = { id: id ?? '', claims: Object.assign({}, ...(call.options.claim ?? []).map(readClaim)) }
-      const checked = await checkRules(call.client.services().database, caller)
-      if (call.json) call.io.out(prettyJson(checked))
-      else describe(call.io, checked, id)
-      await warnOfUnenforcedKeys(call.client, call.io)
-      return checked.some(({ problems }) => problems.length > 0) ? EXIT_NO : undefined
-    },
-    { usesTables: true },
-  )
+  onCluster(check, context, async (call: CommandCall<CheckOptions>, id?: string) => {
+    // Imported lazily, so that help and usage errors do not wait for the server modules to load.
+    const { checkRules, readClaim } = await import('../../auth/index.ts')
+    const caller = { id: id ?? '', claims: Object.assign({}, ...(call.options.claim ?? []).map(readClaim)) }
+    const checked = await checkRules(call.client.services().database, caller)
+    if (call.json) call.io.out(prettyJson(checked))
+    else describe(call.io, checked, id)
+    await warnOfUnenforcedKeys(call.client, call.io)
+    return checked.some(({ problems }) => problems.length > 0) ? EXIT_NO : undefined
+  })
 }
 
 function describe(io: Io, checked: readonly TableAccess[], id: string | undefined): void {

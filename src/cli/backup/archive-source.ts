@@ -107,21 +107,21 @@ async function* buffersOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Buf
 }
 
 /**
- * Resolves a restore point to a log index. Rejects a time in the future, and warns if the time is ambiguous because
+ * Resolves a restore point to a log index. Rejects a time in the future, and one that is ambiguous because
  * clocks were set back.
  */
 export async function resolveRestorePoint(
   source: ArchiveSource,
   given: GivenRestorePoint,
-  io: Io,
 ): Promise<RestorePoint> {
   if ('atMs' in given && given.atMs > Date.now())
     checkNotFuture(given.atMs, (await source.find({ atMs: NEWEST_MS })).timeMs ?? 0)
   const point = await source.find(given)
   const { index, laterBefore } = point
   if (laterBefore !== undefined)
-    io.error(
-      `Clocks were set back around that time: log entry ${laterBefore.index} is dated ${formatLocalTime(laterBefore.timeMs)}, but the later entry ${index} has an earlier time. "debros history" shows what happened in between; --at also takes the index.`,
+    throw new DebrosError(
+      'CONFIG_INVALID',
+      `that time is ambiguous, because clocks were set back: log entry ${laterBefore.index} is dated ${formatLocalTime(laterBefore.timeMs)}, but the later entry ${index} has an earlier time. Give --at a log index instead; "debros history" shows what happened in between`,
     )
   return point
 }

@@ -86,7 +86,7 @@ export async function queryRows(
   sql: string,
   namespace: string | undefined,
 ): Promise<readonly unknown[]> {
-  const query: Record<string, string> = namespace === undefined ? {} : { namespace }
+  const query = { level: 'linearizable', ...(namespace !== undefined && { namespace }) }
   const headers = { 'Content-Type': 'application/json' }
   const body = JSON.stringify([sql])
   const response = asObject(

@@ -15,6 +15,7 @@ import { DebrosError, errorMessage, hasErrorCode } from '../../base/index.ts'
 import { readBuildInfo } from '../build-info.ts'
 import type { CommandContext } from '../command-context.ts'
 import { type ApiOptions, withApi } from '../connect/api-options.ts'
+import { impliedNamespace } from '../connect/implied-namespace.ts'
 import { suggestedCommand } from '../connect/suggested-command.ts'
 import { describeLeftOut, succeeded } from '../http/responses.ts'
 import { type Io, prettyJson } from '../io.ts'
@@ -35,7 +36,7 @@ Examples:
   $ debros backup --all cluster.tar.gz       # everything; contains secrets
   $ debros backup --all --at "2026-12-24 09:41" cluster.tar.gz
   $ debros backup verify cluster.tar.gz
-  $ debros backup backup.db.gz               # a SQLite file of the namespace default
+  $ debros backup backup.db.gz               # a SQLite file of one namespace
   $ debros backup --namespace shop shop.db
   $ debros backup --sql backup.sql
 `
@@ -43,7 +44,7 @@ Examples:
 interface BackupOptions extends ApiOptions, Pick<BackupCall, 'skipEntry'> {
   readonly all?: boolean
   readonly sql?: boolean
-  readonly namespace?: string
+  readonly namespace?: string | undefined
   readonly at?: GivenRestorePoint
 }
 
@@ -61,7 +62,7 @@ export function addBackupCommand({ program, io }: CommandContext): void {
     )
     .option(
       '--namespace <name>',
-      'namespace to back up (default: "default", or all with --all)',
+      'namespace to back up (default: all with --all, otherwise that in debros.json, otherwise "default")',
       namespaceNamed,
     )
     .addOption(new Option('--sql', 'write a SQL dump instead of a SQLite file').conflicts('all'))
@@ -75,7 +76,8 @@ export function addBackupCommand({ program, io }: CommandContext): void {
     await withEndpoint(options, io, async (call) => {
       if (options.all === true) await saveAll(call, file, options, io)
       else {
-        const { bytes, leftOut } = await saveDatabase(call, file, options)
+        const namespace = options.namespace ?? impliedNamespace(io, options)
+        const { bytes, leftOut } = await saveDatabase(call, file, { ...options, namespace })
         io.out(`Backed up ${formatBytes(bytes)} to ${file}`)
         if (leftOut !== undefined)
           io.error(`${leftOut}\n"${suggestedCommand('backup --all FILE')}" has everything`)
@@ -160,7 +162,7 @@ async function saveAll(call: BackupCall, file: string, options: BackupOptions, i
     // Imported lazily, because it pulls in all of a node's modules.
     const { resolveRestorePoint, nodeArchives, withReplay } = await import('./archive-source.ts')
     const source = nodeArchives(call)
-    const point = await resolveRestorePoint(source, at, io)
+    const point = await resolveRestorePoint(source, at)
     await withReplay(call, { source, index: point.index }, async (replay) => {
       if (namespace !== undefined) await replay.checkKnown(namespace)
       await saveBackup(replay.backup({ namespace, madeBy: readBuildInfo().version }), file, io)
@@ -181,7 +183,7 @@ async function saveBackup(backup: AsyncIterable<Buffer>, file: string, io: Io): 
   // Give `saveWhole` a no-op check, because `CheckedCopy` already verifies the stream before the file is renamed into
   // place.
   const check = { add: () => {}, problem: () => undefined }
-  await saveWhole(file, file.endsWith('.gz') ? gzipped(chunks) : chunks, check, { mode: 0o600 })
+  await saveWhole(file, file.endsWith('.gz') ? gzipped(chunks) : chunks, check)
   const { namespaces } = checked.summary as BackupSummary // set once the stream has ended
   const what = namespaces.length === 1 ? '1 namespace' : `${namespaces.length} namespaces`
   io.out(`Backed up ${what} to ${file}`)

@@ -4,6 +4,7 @@ import type { TableChange, TableWatch } from '../../backup/index.ts'
 import { checkNamespace, DEFAULT_NAMESPACE, DebrosError, hasErrorCode, suggest } from '../../base/index.ts'
 import type { CommandContext } from '../command-context.ts'
 import { type ApiOptions, withApi } from '../connect/api-options.ts'
+import { impliedNamespace } from '../connect/implied-namespace.ts'
 import { prettyJson } from '../io.ts'
 import { namespaceNamed, wholeNumber } from '../option-values.ts'
 import { formatTable } from '../terminal/table.ts'
@@ -42,27 +43,37 @@ export function addHistoryCommand({ program, io }: CommandContext): void {
     .argument('<table>', 'table name; the table may have been dropped')
     .summary('list the writes that changed a table')
     .description('Lists the writes that changed a table, newest first, as far back as the archive reaches.')
-    .option('--namespace <name>', 'namespace of the table', namespaceNamed, DEFAULT_NAMESPACE)
+    .option(
+      '--namespace <name>',
+      'namespace of the table (default: that in debros.json, otherwise "default")',
+      namespaceNamed,
+    )
     .option('--request <key>', 'show only the request with this Idempotency-Key')
     .option('-n, --count <number>', 'maximum number of writes to list', wholeNumber(1, 10_000), COUNT)
     .option('--json', 'print JSON, with full statements')
     .addOption(skipEntryOption())
     .addHelpText('after', HISTORY_HELP)
-  withApi(command).action(async (table: string, options: HistoryOptions) => {
-    await withEndpoint(options, io, async (call) => {
-      const { changes, tables } = await changesOf(call, table, options)
-      if (options.json === true) io.out(prettyJson(changes.map(jsonOf)))
-      else if (changes.length === 0)
-        io.out(
-          `Nothing has changed a table ${table} in the namespace ${options.namespace} since the archive began`,
-        )
-      else io.out(tableOf(changes))
-      if (changes.length > 0 || tables.has(table.toLowerCase())) return
-      const similar = suggest(table, tables)
-      const hint = similar === undefined ? 'Check the name and --namespace' : `Did you mean ${similar}?`
-      throw new DebrosError('TABLE_NOT_FOUND', `no such table in ${options.namespace}: ${table}. ${hint}`)
-    })
-  })
+  withApi(command).action(
+    async (table: string, given: Omit<HistoryOptions, 'namespace'> & { namespace?: string }) => {
+      const options = {
+        ...given,
+        namespace: given.namespace ?? impliedNamespace(io, given) ?? DEFAULT_NAMESPACE,
+      }
+      await withEndpoint(options, io, async (call) => {
+        const { changes, tables } = await changesOf(call, table, options)
+        if (options.json === true) io.out(prettyJson(changes.map(jsonOf)))
+        else if (changes.length === 0)
+          io.out(
+            `Nothing has changed a table ${table} in the namespace ${options.namespace} since the archive began`,
+          )
+        else io.out(tableOf(changes))
+        if (changes.length > 0 || tables.has(table.toLowerCase())) return
+        const similar = suggest(table, tables)
+        const hint = similar === undefined ? 'Check the name and --namespace' : `Did you mean ${similar}?`
+        throw new DebrosError('TABLE_NOT_FOUND', `no such table in ${options.namespace}: ${table}. ${hint}`)
+      })
+    },
+  )
 }
 
 /** Lists the changes, newest first. Goes back one base snapshot at a time until it has `count` changes. */

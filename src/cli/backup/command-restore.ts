@@ -8,6 +8,7 @@ import { checkNamespace, DebrosError } from '../../base/index.ts'
 import { quoteIdentifier } from '../../sql/portable/index.ts'
 import type { CommandContext } from '../command-context.ts'
 import { type ApiOptions, withApi } from '../connect/api-options.ts'
+import { impliedNamespace } from '../connect/implied-namespace.ts'
 import { suggestedCommand } from '../connect/suggested-command.ts'
 import { EXIT_FAILURE } from '../exit-codes.ts'
 import { asArray, asObject, readJson, requestFailed, responseText } from '../http/responses.ts'
@@ -43,7 +44,7 @@ Examples:
   $ debros restore cluster.tar.gz
   $ debros restore --replace --namespace shop cluster.tar.gz
   $ debros restore --key-file backup-key.txt 20261224094100_backup.tar.gz.age
-  $ debros restore --replace backup.db
+  $ debros restore --replace --namespace shop shop.db
 `
 
 /** The errors of an R*Tree that cannot be opened, from the line on which {@link dropAll} drops it. */
@@ -101,16 +102,24 @@ export function addRestoreCommand({ program, io, finish }: CommandContext): void
     if (from !== undefined && options.listTimelines)
       return await (await import('./archive-source.ts')).listTimelines(from, io)
     for (const name of [options.namespace, as]) if (name !== undefined) checkNamespace(name)
+    /** The options for restoring one namespace, rather than all that a backup has. */
+    const forOne = (replaces: boolean | undefined): RestoreOptions => ({
+      ...options,
+      namespace: options.namespace ?? impliedNamespace(io, options, { replaces }),
+    })
     await withEndpoint(options, io, async (call) => {
       if (file === undefined) {
         // Imported lazily, because it pulls in all of a node's modules.
         const { restoreFromArchive } = await import('./restore-archive.ts')
         const restoreFile = async (path: string, { replace }: { readonly replace: boolean }) =>
           Number((await sendBackup(call, path, { replace }, io)).beforeIndex)
-        return await restoreFromArchive({ call, options, io, restoreFile }, readKey(options.keyFile))
+        const isWhole = from !== undefined && as === undefined
+        // Without --yes, the question names the namespace.
+        const chosen = isWhole ? options : forOne(as === undefined && options.yes)
+        return await restoreFromArchive({ call, options: chosen, io, restoreFile }, readKey(options.keyFile))
       }
       if (await isFullBackup(file, options)) await restoreAll(call, file, options, io)
-      else if (await restoreDatabase(call, file, options, io)) io.out(`Restored ${file}`)
+      else if (await restoreDatabase(call, file, forOne(options.replace), io)) io.out(`Restored ${file}`)
       else return finish(EXIT_FAILURE)
       if (options.replace) io.out(REVIVES)
     })

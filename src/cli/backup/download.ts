@@ -16,13 +16,13 @@ export interface CompletenessCheck {
  * good one. If `path` is not a regular file (a pipe, a device), it is written directly. Throws `SHELL_FILE_INVALID` if
  * the download is incomplete.
  *
- * `mode` sets the file's permissions. @default the permissions of the file being replaced
+ * Only its owner may read the file, unless `isPrivate` is false. It then keeps the permissions of the file that it replaces.
  */
 export async function saveWhole(
   path: string,
   chunks: AsyncIterable<Buffer>,
   check: CompletenessCheck,
-  { mode }: { readonly mode?: number } = {},
+  { isPrivate = true }: { readonly isPrivate?: boolean } = {},
 ): Promise<void> {
   const existing = await ifExists(stat(path))
   if (existing !== undefined && !existing.isFile()) {
@@ -33,15 +33,15 @@ export async function saveWhole(
   const target = (await ifExists(realpath(path))) ?? path
   const partial = `${target}.${process.pid}.partial`
   try {
-    await rm(partial, { force: true }) // `mode` only applies to a new file
-    const file = await open(partial, 'w', mode)
+    await rm(partial, { force: true }) // a mode only applies to a new file
+    const file = await open(partial, 'w', isPrivate ? 0o600 : 0o666)
     try {
       await fill(file, chunks, check, path)
       await file.sync().catch(cannotWrite(path))
     } finally {
       await file.close()
     }
-    if (existing !== undefined && mode === undefined) await chmod(partial, existing.mode)
+    if (existing !== undefined && !isPrivate) await chmod(partial, existing.mode)
     await rename(partial, target)
   } catch (error) {
     await rm(partial, { force: true })

@@ -92,8 +92,11 @@ function createsTable(sql: string): boolean {
 }
 
 function targetOf({ endpoint, signal }: Transfer, { namespace, note }: LoadFileOptions): RestoreTarget {
-  const query: Record<string, string> = namespace === undefined ? {} : { namespace }
   const post = async (path: string, type: string, body: string): Promise<ShellResult[]> => {
+    const query = {
+      ...(path === 'db/query' && { level: 'linearizable' }),
+      ...(namespace !== undefined && { namespace }),
+    }
     const headers = { 'Content-Type': type }
     const response = await askJson(endpoint, { method: 'POST', path, query, headers, body, signal })
     return resultsOf(response).map(parseResult)

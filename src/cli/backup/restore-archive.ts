@@ -27,7 +27,7 @@ export interface PitrOptions {
   readonly from?: string
   readonly timeline?: number
   readonly as?: string
-  readonly namespace?: string
+  readonly namespace?: string | undefined
   readonly replace?: boolean
   readonly yes?: boolean
 }
@@ -64,8 +64,8 @@ async function restoreFrom(
   source: ArchiveSource,
   given: GivenRestorePoint,
 ): Promise<void> {
-  const { call, io, options } = restoring
-  const point = await resolveRestorePoint(source, given, io)
+  const { call, options } = restoring
+  const point = await resolveRestorePoint(source, given)
   // --from without a namespace restores the whole cluster.
   const isWhole = options.from !== undefined && options.namespace === undefined && options.as === undefined
   await withReplay(call, { source, index: point.index }, async (replay, directory) => {

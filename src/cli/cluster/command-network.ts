@@ -5,6 +5,7 @@ import type { HealthStatus, NetworkClient, PeerInfo } from '../../client/index.t
 import type { CommandContext } from '../command-context.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
 import { findLocalPeer } from '../connect/local-nodes.ts'
+import { namedCluster } from '../connect/named-cluster.ts'
 import { suggestedCommand } from '../connect/suggested-command.ts'
 import { EXIT_FAILURE, EXIT_OK } from '../exit-codes.ts'
 import { type Io, paint, prettyJson } from '../io.ts'
@@ -38,6 +39,7 @@ export function addHealthCommand(context: CommandContext): void {
   const check = async (call: CommandCall<object>): Promise<number> =>
     show(call, ...(await Promise.all([call.client.health(), warningsOf(call.client)])))
   onCluster(command, context, check, {
+    isClusterWide: true,
     offline: (call, why) => {
       if (!call.json) return undefined
       const checks = { connection: why, database: 'not tried', storage: 'not tried' }
@@ -63,10 +65,15 @@ export function addPeersCommand(context: CommandContext): void {
     .command('peers')
     .summary('list the nodes of a cluster')
     .description('Lists the nodes of a cluster and their reachability.')
-  onCluster(command, context, async ({ client, json, io }: CommandCall<object>) => {
-    const peers = await client.network().getPeers()
-    io.out(json ? prettyJson(peers.map(peerToJson)) : formatPeers(peers, io))
-  })
+  onCluster(
+    command,
+    context,
+    async ({ client, json, io }: CommandCall<object>) => {
+      const peers = await client.network().getPeers()
+      io.out(json ? prettyJson(peers.map(peerToJson)) : formatPeers(peers, io))
+    },
+    { isClusterWide: true },
+  )
 }
 
 export function addPeerIdCommand(context: CommandContext): void {
@@ -81,14 +88,15 @@ export function addPeerIdCommand(context: CommandContext): void {
     io.out(json ? prettyJson({ peer_id: peerId, source }) : lines.join('\n'))
   }
   const offline = (call: CommandCall<object>): number | undefined => {
-    const found = findLocalPeer()
+    // The node whose data is here need not be the one that was named.
+    const found = namedCluster(call.options, call.io.env) === undefined ? findLocalPeer() : undefined
     if (found !== undefined) show(call, found.peerId, found.source)
     return found === undefined ? undefined : EXIT_OK
   }
   const online = async (call: CommandCall<object>) => {
     show(call, (await call.client.network().getStatus()).peerId)
   }
-  onCluster(command, context, online, { offline })
+  onCluster(command, context, online, { offline, isClusterWide: true })
 }
 
 function formatHealth({ status, checks, lastUpdated, responseTimeMs }: HealthStatus, io: Io): string {
@@ -137,10 +145,15 @@ export function addConnectCommand(context: CommandContext): void {
       'Opens a persistent connection from the node to another node that has the cluster secret. Cluster members connect to each other automatically.',
     )
     .argument('<address>', 'multiaddr, or host:port')
-  onCluster(command, context, async ({ client, json, io }: CommandCall<object>, address: string) => {
-    await client.network().connectToPeer(address)
-    io.out(json ? JSON.stringify({ connected: address }) : `Connected to peer: ${address}`)
-  })
+  onCluster(
+    command,
+    context,
+    async ({ client, json, io }: CommandCall<object>, address: string) => {
+      await client.network().connectToPeer(address)
+      io.out(json ? JSON.stringify({ connected: address }) : `Connected to peer: ${address}`)
+    },
+    { isClusterWide: true },
+  )
 }
 
 export function addDisconnectCommand(context: CommandContext): void {
@@ -149,10 +162,15 @@ export function addDisconnectCommand(context: CommandContext): void {
     .summary('disconnect a node from a peer that is not a member')
     .description('Closes the connections of a node to a peer that is not a member of its cluster.')
     .argument('<peer-id>', 'peer id, as shown by "debros peer-id"')
-  onCluster(command, context, async ({ client, json, io }: CommandCall<object>, peerId: string) => {
-    await client.network().disconnectFromPeer(peerId)
-    io.out(json ? JSON.stringify({ disconnected: peerId }) : `Disconnected from peer: ${peerId}`)
-  })
+  onCluster(
+    command,
+    context,
+    async ({ client, json, io }: CommandCall<object>, peerId: string) => {
+      await client.network().disconnectFromPeer(peerId)
+      io.out(json ? JSON.stringify({ disconnected: peerId }) : `Disconnected from peer: ${peerId}`)
+    },
+    { isClusterWide: true },
+  )
 }
 
 /**

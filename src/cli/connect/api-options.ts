@@ -7,7 +7,7 @@ import { checkWithinTunnel } from './tunnel.ts'
 const LOCAL_API_URLS: readonly string[] = [5001, 5002, 5003].map((port) => `http://127.0.0.1:${port}`)
 export const LOCAL_APIS = '127.0.0.1, ports 5001 to 5003'
 
-/** The nodes to use without `--api`. */
+/** The nodes to use if nothing names a cluster. */
 export function defaultApis(): readonly string[] {
   const own = ownCluster()?.apis ?? []
   return own.length > 0 ? own : LOCAL_API_URLS
@@ -29,7 +29,7 @@ export interface ApiOptions extends ConnectionOptions {
   readonly api: readonly string[]
 }
 
-function httpUrls(value: string): readonly string[] {
+export function httpUrls(value: string): readonly string[] {
   const urls = value.split(',').flatMap((one) => (one.trim() === '' ? [] : httpUrl(one.trim())))
   if (urls.length === 0) throw new InvalidArgumentError('Give at least one address.')
   const kinds = new Set(urls.map((url) => `${new URL(url).protocol} ${new URL(url).pathname}`))

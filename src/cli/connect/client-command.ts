@@ -1,13 +1,13 @@
 /** The common part of commands that connect as clients. Each command adds its arguments and its action. */
 import type { Command } from 'commander'
 import { DebrosError, detailsOf, errorMessage, HAS_OTHER_OPTIONS } from '../../base/index.ts'
-import type { ClientConfig, NetworkClient } from '../../client/index.ts'
+import type { NetworkClient } from '../../client/index.ts'
 import type { CommandContext } from '../command-context.ts'
 import { EXIT_OK, EXIT_UNKNOWN, exitCodeOf } from '../exit-codes.ts'
 import { type Io, processStreams, type Streams } from '../io.ts'
-import { projectNamespace } from '../option-values.ts'
 import { type ClientOptions, clientConfig, wantsJson } from './client-options.ts'
 import { adviseOnNoListener } from './connection-errors.ts'
+import { impliedNamespace, namespaceOfKey } from './implied-namespace.ts'
 import { openClient } from './open-client.ts'
 import { OPERATOR_HINT } from './operator.ts'
 import { NO_RESPONSE, NO_RESPONSE_ADVICE, probePeers } from './probe.ts'
@@ -31,8 +31,8 @@ interface ClientActionInit<Options> {
   readonly offline?: (call: CommandCall<Options>, why: string) => number | undefined
   /** Whether to keep retrying while there is no leader, even without an explicit timeout. @default false */
   readonly waitsForLeader?: boolean
-  /** Whether a user in a project's folder probably means the project's database. @default false */
-  readonly usesTables?: boolean
+  /** Whether the command concerns the cluster, rather than the namespace that it connects to. @default false */
+  readonly isClusterWide?: boolean
 }
 
 /**
@@ -49,18 +49,27 @@ const CONNECT_TIMEOUT_MS = 10_000
  */
 export function onCluster<Options, Arguments extends readonly unknown[]>(
   command: Command,
-  { io, finish, clientOptions }: CommandContext,
+  { program, io, finish, clientOptions }: CommandContext,
   act: (call: CommandCall<Options>, ...args: Arguments) => Promise<number | undefined> | Promise<void>,
-  { offline = () => undefined, waitsForLeader = false, usesTables = false }: ClientActionInit<Options> = {},
+  {
+    offline = () => undefined,
+    waitsForLeader = false,
+    isClusterWide = false,
+  }: ClientActionInit<Options> = {},
 ): Command {
   return clientOptions(command).action(async () => {
     const options = { ...command.optsWithGlobals<Options & ClientOptions>(), [HAS_OTHER_OPTIONS]: true }
     const config = clientConfig(options, io)
-    if (usesTables && options.namespace === undefined) noteProject(config, io)
+    // Scripts for `network-cli` know no projects.
+    const mayUseProject = !isClusterWide && program.name() !== 'network-cli'
+    const isChosen = (options.namespace ?? namespaceOfKey(config.apiKey)) !== undefined
+    // Without the environment, because `config` already has the key that is in use.
+    const implied = mayUseProject && !isChosen ? impliedNamespace({ ...io, env: {} }, options) : undefined
     // A user who passes --timeout may be waiting for a node to start, so do not fail fast.
     const hasExplicitTimeout = command.getOptionValueSourceWithGlobals('timeout') === 'cli'
     await using client = await openClient({
       ...config,
+      namespace: implied ?? config.namespace,
       waitsForLeader: waitsForLeader || hasExplicitTimeout,
       onStatus: (status) => io.error(`debros: ${STATUS_TEXTS[status]}`),
     })
@@ -79,15 +88,8 @@ export function onCluster<Options, Arguments extends readonly unknown[]>(
   })
 }
 
-/** Scripts may rely on the default, so it stays. */
-function noteProject({ namespace, apiKey }: ClientConfig, io: Io): void {
-  const own = apiKey === undefined ? projectNamespace() : undefined
-  if (own !== undefined && own !== namespace)
-    io.error(`Note: this uses the namespace ${namespace}. For this project's, ${own}, add "--namespace ."`)
-}
-
 /** Fails fast if nothing is listening, which usually means a wrong address or that no node was started. */
-async function connectOrFailFast(client: NetworkClient): Promise<void> {
+export async function connectOrFailFast(client: NetworkClient): Promise<void> {
   try {
     await client.connect({ timeoutMs: LISTENER_TIMEOUT_MS })
   } catch (error) {

@@ -5,6 +5,9 @@ import { DEFAULT_NAMESPACE, DebrosError, errorMessage, tcpMultiaddr } from '../.
 import type { ClientConfig } from '../../client/index.ts'
 import type { Io } from '../io.ts'
 import { durationOption, namespaceNamed, readGivenText, toCredentials } from '../option-values.ts'
+import { namespaceOfKey } from './implied-namespace.ts'
+import { namedCluster, onlyForShell } from './named-cluster.ts'
+import { allowHttpOption, checkEncrypted } from './plain-http.ts'
 
 const TIMEOUT_MS = 30_000
 const GROUP = 'Connection:'
@@ -14,8 +17,9 @@ export interface ClientOptions {
   readonly url?: string
   readonly key?: string
   readonly keyFile?: string
-  readonly user?: string
-  readonly userFile?: string
+  readonly user?: string | undefined
+  readonly userFile?: string | undefined
+  readonly allowHttp?: boolean
   readonly namespace?: string
   readonly timeout: number
   readonly json?: boolean
@@ -33,9 +37,10 @@ export function addClientOptions(command: Command): Command {
       '--url <urls>',
       'URLs of gateways, comma-separated, instead of --peers (env: DEBROS_URL)',
     ).conflicts('peers'),
+    allowHttpOption(),
     new Option(
       '--namespace <name>',
-      'namespace to use, or . for that in debros.json (default: the API key\'s namespace, otherwise "default")',
+      'namespace to use (default: the API key\'s, otherwise that in debros.json, otherwise "default")',
     ).argParser(namespaceNamed),
     new Option('--key-file <file>', 'file containing an API key; use mode 0600'),
     new Option('--key <key>', 'API key; may be visible to other users of this machine').conflicts('keyFile'),
@@ -81,22 +86,29 @@ export function wantsJson({ json, format }: Pick<ClientOptions, 'json' | 'format
   return json === true || format === 'json'
 }
 
+/** A client's configuration, whose nodes `openClient` has yet to choose if it names none. */
+export interface CommandClientConfig extends ClientConfig {
+  /** Whether they are those of `RQLITE_NODES`, which the library resolves. */
+  readonly usesNamedApis?: boolean
+}
+
 /** Builds the client configuration from the options. Throws `CONFIG_INVALID` if a file cannot be read. */
-export function clientConfig(options: ClientOptions, io: Pick<Io, 'env' | 'error'>): ClientConfig {
-  const { peers, timeout: timeoutMs } = options
+export function clientConfig(options: ClientOptions, io: Pick<Io, 'env' | 'error'>): CommandClientConfig {
   const apiKey =
     given(options.key, options.keyFile, io) ?? (hasUser(options) ? undefined : io.env.DEBROS_API_KEY?.trim())
   const user = given(options.user, options.userFile, io) ?? io.env.DEBROS_USER
-  // Default to the same namespace as `debros shell` and the HTTP API, so that they all show the same tables.
-  const namespace = options.namespace ?? (apiKey?.split(':')[1] || DEFAULT_NAMESPACE)
-  const url = options.url ?? (peers ? undefined : io.env.DEBROS_URL || undefined)
+  const { kind, addresses = '' } = namedCluster(options, io.env) ?? {}
+  if (kind === 'shell') throw onlyForShell('--peers')
+  if (kind === 'url' && (apiKey || user) && !options.allowHttp)
+    for (const url of addresses.split(','))
+      checkEncrypted(URL.parse(url), apiKey ? 'the API key' : 'the password')
   return {
     appName: 'debros',
-    namespace,
-    timeoutMs,
-    ...(url === undefined
-      ? { bootstrapPeers: peers ?? peersOfEnvironment(io.env.BOOTSTRAP_PEERS) }
-      : { url: url.split(',') }),
+    namespace: options.namespace ?? namespaceOfKey(apiKey) ?? DEFAULT_NAMESPACE,
+    timeoutMs: options.timeout,
+    ...(kind === 'url' && { url: addresses.split(',') }),
+    ...(kind === 'peers' && { bootstrapPeers: options.peers ?? peersOfEnvironment(addresses) }),
+    ...(kind === 'api' && { usesNamedApis: true }),
     ...(apiKey ? { apiKey } : user ? { credentials: toCredentials(user) } : {}),
   }
 }
@@ -119,8 +131,7 @@ function given(
   return content
 }
 
-function peersOfEnvironment(text = ''): readonly string[] | undefined {
-  if (text.trim() === '') return undefined
+function peersOfEnvironment(text: string): readonly string[] {
   try {
     return peerList(text)
   } catch (cause) {

@@ -1,6 +1,7 @@
 /** Finds nodes when no address is given: at the default ports, and through a local data directory. */
-import type { ClientConfig, NetworkClient } from '../../client/index.ts'
+import type { NetworkClient } from '../../client/index.ts'
 import { toCredentials } from '../option-values.ts'
+import type { CommandClientConfig } from './client-options.ts'
 import { localAddresses } from './local-nodes.ts'
 import { operatorAtPeers, ownCluster } from './operator.ts'
 import { currentTunnel, outsideTunnel } from './tunnel.ts'
@@ -13,17 +14,18 @@ interface ConfiguredNode {
 }
 
 /** Creates a client. Without a credential, it signs in to a local node as its operator. */
-export async function openClient(config: ClientConfig, node?: ConfiguredNode): Promise<NetworkClient> {
+export async function openClient(
+  { usesNamedApis, ...config }: CommandClientConfig,
+  node?: ConfiguredNode,
+): Promise<NetworkClient> {
   // Imported lazily, so that usage errors do not wait for libp2p to load.
-  const { defaultClientConfig, newClient } = await import('../../client/index.ts')
-  const named = config.url ?? config.bootstrapPeers
+  const { defaultBootstrapPeers, newClient } = await import('../../client/index.ts')
+  const peers = usesNamedApis ? defaultBootstrapPeers() : config.bootstrapPeers
+  const named = config.url ?? peers
   if (named !== undefined && currentTunnel() !== undefined) throw outsideTunnel(String(named))
   if (config.url !== undefined) return newClient(config)
-  const own = config.bootstrapPeers === undefined ? ownCluster() : undefined
-  const bootstrapPeers =
-    config.bootstrapPeers ??
-    own?.peers ??
-    defaultPeers(defaultClientConfig('debros').bootstrapPeers ?? [], node?.addresses)
+  const own = peers === undefined ? ownCluster() : undefined
+  const bootstrapPeers = peers ?? own?.peers ?? defaultPeers(defaultBootstrapPeers(), node?.addresses)
   const operator = own ?? operatorAtPeers(bootstrapPeers, node?.dataDir)
   if (!operator?.user || (config.apiKey ?? config.credentials) !== undefined)
     return newClient({ ...config, bootstrapPeers })

@@ -2,6 +2,7 @@
 import type { Command } from 'commander'
 import type { Environment } from '../../base/system/index.ts'
 import { formatFlags } from '../shell-quoting.ts'
+import { type NamedCluster, namedCluster } from './named-cluster.ts'
 import { currentTunnel, TUNNELED, type Tunnel } from './tunnel.ts'
 
 /** The commands that take `--api`. The others take `--peers` or `--url`, and `doctor` takes either. */
@@ -32,7 +33,7 @@ export function targetOf(command: Command, env: Environment): Target {
   const apiSource = command.getOptionValueSourceWithGlobals('api')
   const user = { '--user-file': option('userFile') }
   const api = formatFlags({
-    '--api': apiSource === 'cli' && option('api'),
+    '--api': apiSource !== 'default' && option('api'),
     ...user,
     '--ca-cert': option('caCert'),
     '--client-cert': option('clientCert'),
@@ -41,22 +42,26 @@ export function targetOf(command: Command, env: Environment): Target {
   })
   const prefixOf = currentTunnel()?.prefixOf ?? prefixIn(env)
   if (apiSource === 'cli') return { prefixOf, api }
-  const address = clientAddress(option('url'), option('peers'), env)
+  const named = namedCluster({ url: option('url'), peers: option('peers') }, env)
+  // These have no option for clients, and may be set for one command only.
+  if (named?.kind === 'api' || named?.kind === 'shell')
+    return { prefixOf, ...(apiSource === 'env' && { api }) }
+  const address = named === undefined ? [] : clientAddress(named, option('allowHttp') === 'true')
   // `doctor` has examined the node of that file, whose ports may not be the default ones.
   if (option('config') !== undefined && address.length === 0 && !env.DEBROS_EXEC_PREFIX) return { prefixOf }
   // A command for the HTTP API takes no API key. Its `--key-file` decrypts a backup, and must not be sent anywhere.
   const key = { '--key-file': apiSource === undefined && option('keyFile') }
   const client = [...address, ...formatFlags({ ...user, ...key })]
-  if (address.length === 0) return { prefixOf, api, client }
-  // Commands for the HTTP API ignore the variables, so these may name another cluster than that of this command.
-  return apiSource === 'default' ? { prefixOf, api } : { prefixOf, client }
+  return address.length === 0 || apiSource === 'env' ? { prefixOf, api, client } : { prefixOf, client }
 }
 
-/** In the order of `clientConfig`. Variables become options, because they may have been set for one command only. */
-function clientAddress(url: string | undefined, peers: string | undefined, env: Environment): string[] {
-  const urls = peers === undefined && (url ?? env.DEBROS_URL)
-  if (urls) return formatFlags({ '--url': urls.replaceAll(/(?<=^|,|\/\/)[^/,]*@/g, '') })
-  return formatFlags({ '--peers': peers ?? (env.BOOTSTRAP_PEERS?.trim() || undefined) })
+/** Variables become options, because they may have been set for one command only. */
+function clientAddress({ kind, addresses }: NamedCluster, allowHttp: boolean): string[] {
+  if (kind === 'peers') return formatFlags({ '--peers': addresses })
+  return formatFlags({
+    '--url': addresses.replaceAll(/(?<=^|,|\/\/)[^/,]*@/g, ''),
+    '--allow-http': allowHttp,
+  })
 }
 
 /** `cluster exec` sets the first variable. The second chooses the local node. */

@@ -10,6 +10,7 @@ import { chooseSecret, parseSecrets } from '../../base/system/index.ts'
 import { type AppOverview, deployFailed, deployKeyOf, type Switched } from '../../deploy/format/index.ts'
 import type { CommandContext } from '../command-context.ts'
 import { findLocalPeer, readNodeFile } from '../connect/local-nodes.ts'
+import { allowHttpOption } from '../connect/plain-http.ts'
 import { suggestedCommand } from '../connect/suggested-command.ts'
 import { EXIT_NO, EXIT_UNKNOWN } from '../exit-codes.ts'
 import { type Io, prettyJson, processStreams } from '../io.ts'
@@ -46,6 +47,7 @@ function withTarget(command: Command): Command {
       namespaceNamed,
     )
     .option('--key-file <file>', 'file containing the deploy key (env: DEBROS_DEPLOY_KEY)')
+    .addOption(allowHttpOption())
     .addOption(
       new Option('--dev', "use the project's development cluster").conflicts(['url', 'keyFile', 'namespace']),
     )

@@ -5,7 +5,6 @@ import { existsSync, statSync } from 'node:fs'
 import type { LookupFunction } from 'node:net'
 import { json } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { isLoopback } from '../../api/access/index.ts'
 import { checkNamespace, DebrosError, errorMessage } from '../../base/index.ts'
 import {
   type DeployCalls,
@@ -16,6 +15,7 @@ import {
 } from '../../deploy/format/index.ts'
 import { isNotTls } from '../connect/connection-errors.ts'
 import { listeningSockets } from '../connect/listening-sockets.ts'
+import { checkEncrypted } from '../connect/plain-http.ts'
 import { suggestedCommand, suggestFor } from '../connect/suggested-command.ts'
 import { HttpClient } from '../http/client.ts'
 import type { Io } from '../io.ts'
@@ -49,6 +49,7 @@ export interface DeployTarget {
   readonly namespace?: string
   readonly keyFile?: string
   readonly dev?: boolean
+  readonly allowHttp?: boolean
   readonly timeout: number
 }
 
@@ -64,7 +65,7 @@ export class DeployClient {
   #http = new HttpClient()
   #failures = 0
 
-  constructor({ url, namespace, keyFile, dev, timeout }: DeployTarget, io: Io) {
+  constructor({ url, namespace, keyFile, dev, allowHttp, timeout }: DeployTarget, io: Io) {
     // The URL in debros.json is that of its own app, which may be on another cluster.
     const isOtherApp = namespace !== undefined && namespace !== this.project.namespace
     if (isOtherApp) this.project = { ...this.project, namespace: checkNamespace(namespace), url: undefined }
@@ -100,23 +101,19 @@ export class DeployClient {
           ? `give the URL of ${namespace} with --url or DEBROS_URL`
           : 'give the URL of the app with --url, DEBROS_URL or "url" in debros.json, or use --dev',
       )
-    if (
-      parsed.protocol === 'http:' &&
-      !/(?:^|\.)localhost$/.test(parsed.hostname) &&
-      !isLoopback(parsed.hostname)
-    )
-      io.error('Warning: the deploy key is sent unencrypted. Use an https URL.')
+    if (!allowHttp) checkEncrypted(parsed, 'the deploy key')
     this.url = parsed.origin + parsed.pathname.replace(/\/$/, '')
     const isInClusterFile = origins.includes(parsed.origin)
     const deploy = formatFlags({
       '--url': Boolean(url ?? io.env.DEBROS_URL) && this.url,
       '--namespace': isOtherApp && namespace,
       '--key-file': keyFile,
+      '--allow-http': allowHttp,
     })
     suggestFor(
       isInClusterFile
         ? { prefixOf: (how) => `debros cluster ${how} --`, api: [], client: [], deploy }
-        : { client: formatFlags({ '--url': this.url }), deploy },
+        : { client: formatFlags({ '--url': this.url, '--allow-http': allowHttp }), deploy },
     )
     const saved = deployKeyFile(project.namespace)
     // The user has not chosen this key, so a mistyped URL must not get it.

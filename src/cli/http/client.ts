@@ -8,7 +8,6 @@ import https from 'node:https'
 import type { LookupFunction } from 'node:net'
 import type { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
-import { isLoopback } from '../../api/access/index.ts'
 import { AttemptFailure, errorMessage, formatDuration, timerMs } from '../../base/index.ts'
 import { environmentProxy, throughProxy } from '../../base/proxy/index.ts'
 import type { Fetch } from '../../client/index.ts'
@@ -16,6 +15,7 @@ import { describeConnectionError } from '../connect/connection-errors.ts'
 import type { ListeningSocket } from '../connect/listening-sockets.ts'
 import { nodeSockets } from '../connect/local-nodes.ts'
 import { type Addressee, asOperator } from '../connect/operator.ts'
+import { isThisMachine } from '../connect/plain-http.ts'
 import { checkWithinTunnel } from '../connect/tunnel.ts'
 import { verifyingAgent } from './verifying-agent.ts'
 
@@ -190,9 +190,8 @@ function moduleFor({ protocol }: URL): typeof http | typeof https {
  * The variables that name an HTTP proxy, if Node was told to use them, as with `NODE_USE_ENV_PROXY=1`. Never for loopback:
  * a proxy would reach its own machine, and would see the password that is meant for a tunnel.
  */
-function httpProxyFor({ hostname }: URL): NodeJS.ProcessEnv | undefined {
-  const isLocal = /(?:^|\.)localhost$/.test(hostname) || isLoopback(hostname.replace(/^\[|\]$/g, ''))
-  return isLocal ? undefined : https.globalAgent.options.proxyEnv
+function httpProxyFor(url: URL): NodeJS.ProcessEnv | undefined {
+  return isThisMachine(url) ? undefined : https.globalAgent.options.proxyEnv
 }
 
 /** `failure` returns the request's error. */

@@ -5,6 +5,7 @@ import { checkNamespace, DEFAULT_NAMESPACE, DebrosError, errorMessage } from '..
 import { type BackupCall, withEndpoint } from '../backup/backup-call.ts'
 import type { CommandContext } from '../command-context.ts'
 import { type ApiOptions, withApi } from '../connect/api-options.ts'
+import { impliedNamespace } from '../connect/implied-namespace.ts'
 import { EXIT_FAILURE, EXIT_UNKNOWN } from '../exit-codes.ts'
 import type { Io } from '../io.ts'
 import { namespaceNamed } from '../option-values.ts'
@@ -23,7 +24,7 @@ Examples:
 `
 
 interface ImportOptions extends ApiOptions {
-  readonly namespace: string
+  readonly namespace?: string
   readonly dryRun?: boolean
   readonly schema?: readonly string[]
   readonly exclude?: readonly string[]
@@ -54,9 +55,8 @@ export function addImportCommand({ program, io, finish }: CommandContext): void 
     .argument('<source>', 'a postgres:// URL, or a file')
     .option(
       '--namespace <name>',
-      'namespace to import into, or . for that in debros.json',
+      'namespace to import into (default: that in debros.json, otherwise "default")',
       namespaceNamed,
-      DEFAULT_NAMESPACE,
     )
     .option('--dry-run', 'only show the plan')
     .addOption(repeated('--schema <name>', 'PostgreSQL: a schema to import, by default public'))
@@ -85,7 +85,10 @@ export function addImportCommand({ program, io, finish }: CommandContext): void 
     if (misplaced !== undefined)
       command.error(`error: --${misplaced} is only for ${isPostgres ? 'files' : 'PostgreSQL'}`)
     if (!/^\d{1,9}$/.test(options.skip ?? '0')) command.error('error: --skip needs a number of rows')
-    const namespace = checkNamespace(options.namespace)
+    const replaces = options.replace && !options.dryRun
+    const namespace = checkNamespace(
+      options.namespace ?? impliedNamespace(io, options, { replaces }) ?? DEFAULT_NAMESPACE,
+    )
     await withEndpoint(options, io, async (call) => {
       try {
         if (!(await run(call, source, { ...options, namespace }, isPostgres, io))) finish(EXIT_FAILURE)
@@ -105,7 +108,7 @@ export function addImportCommand({ program, io, finish }: CommandContext): void 
 async function run(
   call: BackupCall,
   source: string,
-  options: ImportOptions,
+  options: ImportOptions & { readonly namespace: string },
   isPostgres: boolean,
   io: Io,
 ): Promise<boolean> {

@@ -6,6 +6,7 @@ import { DebrosError } from '../../base/index.ts'
 import type { CommandContext } from '../command-context.ts'
 import { CLUSTER_FILE, TUNNELED, withTunnel } from '../connect/tunnel.ts'
 import { processStreams } from '../io.ts'
+import { projectNamespace } from '../option-values.ts'
 import { formatFlags, shellQuoted } from '../shell-quoting.ts'
 import type { Host } from './cluster-file.ts'
 import { invalidFile, stepFailed } from './errors.ts'
@@ -18,10 +19,10 @@ interface RemoteOptions extends FileOptions {
 }
 
 /**
- * `$1` is the time zone, and `$2` the prefix of suggested commands. The bucket's keys are read as text, because their file
- * is not shell code. Other users can list the folder, and the command may save a backup there.
+ * `$1` is the time zone, `$2` the prefix of suggested commands, and `$3` the project's namespace. The bucket's keys are read
+ * as text, because their file is not shell code. Other users can list the folder, and the command may save a backup there.
  */
-const RUN_DEBROS = `cd /var/tmp; export TZ="$1" DEBROS_EXEC_PREFIX="$2"; shift 2
+const RUN_DEBROS = `cd /var/tmp; export TZ="$1" DEBROS_EXEC_PREFIX="$2" DEBROS_EXEC_NAMESPACE="$3"; shift 3
 if [ -r ${CONFIGS}/node.env ]; then while read -r line; do
   case $line in AWS_*=\\'*\\') value=\${line#*=?}; export "\${line%%=*}=\${value%?}" ;; esac
 done < ${CONFIGS}/node.env; fi
@@ -53,6 +54,7 @@ const OTHER_CLUSTER = {
   DEBROS_URL: undefined,
   DEBROS_API_KEY: undefined,
   BOOTSTRAP_PEERS: undefined,
+  RQLITE_NODES: undefined,
   RQLITE_HOST: undefined,
 }
 
@@ -81,6 +83,7 @@ export function addRemoteCommands(parent: Command, { io, finish, run }: CommandC
             guard + RUN_DEBROS,
             timeZone ?? 'UTC',
             prefixOf('exec', options),
+            projectNamespace() ?? '',
             ...args,
           )
       if (!options.shell) io.error(`Running on ${host.name} (${host.ssh}), in /var/tmp.`)

@@ -28,7 +28,7 @@ export function addMigrateCommand(context: CommandContext): void {
     .argument('<dir>', 'folder of SQL files, or the migrations of drizzle-kit, Prisma or dbmate')
     .option('--dry-run', 'only rehearse')
     .addHelpText('after', HELP)
-  onCluster(withMigrationOptions(command), context, migrate, { waitsForLeader: true, usesTables: true })
+  onCluster(withMigrationOptions(command), context, migrate, { waitsForLeader: true })
 }
 
 export function withMigrationOptions(command: Command): Command {

@@ -60,7 +60,7 @@ export function addQueryCommand(context: CommandContext): void {
     .addOption(
       new Option('--level <level>', 'read consistency level')
         .choices(LEVELS)
-        .default('weak', 'weak, which reads from the leader'),
+        .default('linearizable', 'linearizable, which sees every acknowledged write'),
     )
     .addHelpText('after', QUERY_HELP)
   withFeedOptions(command.option('--live', 'keep running, and print the result as it changes'), {
@@ -72,7 +72,7 @@ export function addQueryCommand(context: CommandContext): void {
       command.error('error: --from and --count need --live')
     }
   })
-  onCluster(command, context, query, { usesTables: true })
+  onCluster(command, context, query)
 }
 
 export function addExecCommand(context: CommandContext): void {
@@ -83,7 +83,7 @@ export function addExecCommand(context: CommandContext): void {
     .argument('<sql>', 'SQL statements, separated by semicolons; "-" reads them from standard input')
     .argument('[parameters...]')
     .addHelpText('after', EXEC_HELP)
-  onCluster(withRequestId(command), context, exec, { usesTables: true })
+  onCluster(withRequestId(command), context, exec)
 }
 
 async function query(

@@ -38,24 +38,19 @@ export function addTypesCommand(context: CommandContext): void {
     .option('--no-bigint', 'type integers as number, if none of yours exceeds 2^53')
     .option('-o, --out <file>', 'write to this file instead of standard output')
     .addHelpText('after', HELP)
-  onCluster(
-    command,
-    context,
-    async (call: CommandCall<TypeOptions & { readonly out?: string }>) => {
-      const { client, options, io } = call
-      const tables = await readCatalog(client.database(), io)
-      if (tables.length === 0) {
-        const message = `the namespace ${client.config().namespace} has no tables. Create them first, or check --namespace`
-        throw new DebrosError('NAMESPACE_NOT_FOUND', message)
-      }
-      const text = call.json ? prettyJson(tables) : typeSource(tables, options)
-      if (options.out === undefined) return io.out(text)
-      await mkdir(dirname(options.out), { recursive: true })
-      await writeFile(options.out, `${text}\n`)
-      io.error(`Wrote ${options.out}`)
-    },
-    { usesTables: true },
-  )
+  onCluster(command, context, async (call: CommandCall<TypeOptions & { readonly out?: string }>) => {
+    const { client, options, io } = call
+    const tables = await readCatalog(client.database(), io)
+    if (tables.length === 0) {
+      const message = `the namespace ${client.config().namespace} has no tables. Create them first, or check --namespace`
+      throw new DebrosError('NAMESPACE_NOT_FOUND', message)
+    }
+    const text = call.json ? prettyJson(tables) : typeSource(tables, options)
+    if (options.out === undefined) return io.out(text)
+    await mkdir(dirname(options.out), { recursive: true })
+    await writeFile(options.out, `${text}\n`)
+    io.error(`Wrote ${options.out}`)
+  })
 }
 
 async function readCatalog(database: NetworkDatabase, io: Io): Promise<readonly CatalogTable[]> {

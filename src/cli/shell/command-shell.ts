@@ -1,5 +1,6 @@
 import { Command } from 'commander'
 import { type BuildInfo, readBuildInfo } from '../build-info.ts'
+import { impliedNamespace } from '../connect/implied-namespace.ts'
 import { type Io, processStreams } from '../io.ts'
 import { commandRunner } from '../process-main.ts'
 import { watchStopSignals } from '../stop-signals.ts'
@@ -46,7 +47,10 @@ export async function runRqlite(args: readonly string[], io: Io): Promise<number
 
 function configure(command: Command, name: ShellName, io: Io, finish: (code: number) => void): Command {
   return addShellOptions(command, name).action(async () => {
-    const options = resolveShellOptions(command, io.env)
+    const given = resolveShellOptions(command, io.env)
+    const namespace =
+      given.namespace ?? (name === 'rqlite' ? undefined : impliedNamespace(io, command.opts()))
+    const options = { ...given, namespace }
     // Imported lazily, so that other commands do not wait for the shell to load.
     const { runShell } = await import('./shell.ts')
     using stop = watchStopSignals(process)

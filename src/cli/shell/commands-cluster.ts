@@ -165,7 +165,7 @@ const DIAGNOSTICS = ['status?pretty', 'nodes?pretty', 'readyz', 'debug/vars'] as
 async function writeDiagnostics(session: ShellSession, path: string): Promise<void> {
   const nodes = Object.values(asObject(await ask(session, 'nodes', { nonvoters: '' }))).map(asObject)
   const tunnel = currentTunnel()
-  await using file = await open(path, 'w')
+  await using file = await open(path, 'w', session.fileMode)
   for (const api of tunnel === undefined ? nodes.map((node) => node.api_addr) : [tunnel.api]) {
     if (typeof api !== 'string' || api === '') continue
     for (const document of DIAGNOSTICS) {

@@ -67,7 +67,7 @@ async function download(
     await endpoint.call({ path: 'db/backup', query, timeout: 'silence', signal }),
   )
   using progress = new TransferProgress(showProgress, Number(response.headers['content-length']) || undefined)
-  await saveWhole(path, progress.count(response.body), check)
+  await saveWhole(path, progress.count(response.body), check, { isPrivate: !session.actsAsRqlite })
   return describeLeftOut(response)
 }
 

@@ -13,7 +13,7 @@ type Switch = {
 }[keyof ShellSettings]
 
 export const SETTING_COMMANDS: readonly DotCommand[] = [
-  choice('consistency', LEVELS, 'Show or set read consistency of .tables, .indexes and .schema'),
+  choice('consistency', LEVELS, 'Show or set the read consistency level'),
   choice('mode', OUTPUT_MODES, 'Show or set how rows are written'),
   toggle('blobarray', 'Show or set whether BLOBs are shown as arrays of bytes'),
   toggle('changes', 'Show or set whether the last insert ID follows each write'),
@@ -33,9 +33,9 @@ export const SETTING_COMMANDS: readonly DotCommand[] = [
     usage: '[FILE]',
     summary: 'Write results to FILE from now on, or to stdout again',
     completes: 'files',
-    run: async ({ output }, args) => {
+    run: async ({ output, fileMode: mode }, args) => {
       if (args.text === '' || args.text === 'stdout') return await output.redirect(undefined)
-      await output.redirect({ path: args.file('an output file'), name: args.text })
+      await output.redirect({ path: args.file('an output file'), name: args.text, mode })
     },
   },
   {

@@ -40,7 +40,7 @@ export interface ShellOptions {
   /** Milliseconds. */
   readonly httpTimeout: number
   readonly bail?: boolean
-  readonly namespace?: string
+  readonly namespace?: string | undefined
 }
 
 const ENVIRONMENT_HELP = `
@@ -57,7 +57,7 @@ export function addShellOptions(command: Command, name: ShellName): Command {
     apiOption(` (default: ${LOCAL_APIS})`),
     new Option(
       '--namespace <name>',
-      'namespace to use; ".namespace" switches (default: "default")',
+      'namespace to use; ".namespace" switches (default: that in debros.json, otherwise "default")',
     ).argParser(namespaceNamed),
     new TimeoutOption(isRqlite ? '--timeout <duration>' : '-t, --timeout <duration>'),
   ]

@@ -15,7 +15,7 @@ export const LEVELS = ['none', 'weak', 'linearizable', 'strong'] as const
 export interface ShellSettings {
   blobarray: boolean
   changes: boolean
-  /** Read consistency level for `.tables`, `.indexes` and `.schema`. */
+  /** Read consistency level. As in rqlite's shell, `rqlite` uses it only for `.tables`, `.indexes` and `.schema`. */
   consistency: (typeof LEVELS)[number]
   forcewrites: boolean
   mode: Mode
@@ -52,7 +52,7 @@ export class ShellSession {
   readonly settings: ShellSettings = {
     blobarray: false,
     changes: false,
-    consistency: 'weak',
+    consistency: 'linearizable',
     forcewrites: false,
     mode: 'column',
     timer: false,
@@ -77,6 +77,12 @@ export class ShellSession {
     this.interactive = init.interactive
     this.actsAsRqlite = init.actsAsRqlite
     this.showProgress = init.showProgress
+    if (init.actsAsRqlite) this.settings.consistency = 'weak'
+  }
+
+  /** The permissions of a new file with results. */
+  get fileMode(): number {
+    return this.actsAsRqlite ? 0o666 : 0o600
   }
 
   /**
@@ -100,7 +106,11 @@ export class ShellSession {
       endpoint: this.endpoint,
       signal: this.signal,
       pragmas: this.isDebrosServer ? this.connection.statements : [],
-      parameters: { ...(timer && { timings: '' }), ...(blobarray && { blob_array: '' }) },
+      parameters: {
+        ...(timer && { timings: '' }),
+        ...(blobarray && { blob_array: '' }),
+        ...(!this.actsAsRqlite && { level: consistency }),
+      },
       level: consistency,
       forcesWrites: forcewrites,
     }
@@ -246,8 +256,10 @@ export class ShellOutput {
   }
 
   /** Redirects results to a file, replacing its contents. Pass undefined to switch back to standard output. */
-  async redirect(file: { readonly path: string; readonly name: string } | undefined): Promise<void> {
-    const next = file && (await open(file.path, 'w'))
+  async redirect(
+    file: { readonly path: string; readonly name: string; readonly mode: number } | undefined,
+  ): Promise<void> {
+    const next = file && (await open(file.path, 'w', file.mode))
     await this.close()
     this.#file = next
     this.#name = file?.name ?? 'stdout'

@@ -154,7 +154,7 @@ async function printLargeResult(session: ShellSession, sql: string): Promise<str
     await endpoint.call({
       method: 'POST',
       path: 'db/query',
-      query: { stream: '', ...(settings.blobarray && { blob_array: '' }) },
+      query: { stream: '', level: settings.consistency, ...(settings.blobarray && { blob_array: '' }) },
       headers: { 'Content-Type': 'application/json' },
       body: JSON.stringify([sql]),
       timeout: 'silence',

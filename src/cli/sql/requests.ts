@@ -20,7 +20,7 @@ export interface SqlCall {
   readonly pragmas?: readonly string[]
   /** Further query parameters, such as `timings`. */
   readonly parameters?: Readonly<Record<string, string>>
-  /** The read consistency of {@link query}. @default 'weak' */
+  /** The read consistency of {@link query}. @default 'linearizable' */
   readonly level?: string
   /** Whether all statements go to `/db/execute`. @default false */
   readonly forcesWrites?: boolean
@@ -114,7 +114,7 @@ export function placesOf(statements: readonly PlacedStatement[]): string | undef
 
 /** Runs a query that the command itself has generated, so its error is thrown. */
 export async function query(
-  { endpoint, signal, level = 'weak', parameters }: SqlCall,
+  { endpoint, signal, level = 'linearizable', parameters }: SqlCall,
   sql: string,
 ): Promise<ShellResult> {
   const call = { path: 'db/query', query: { level, q: sql, ...parameters }, signal }

@@ -150,7 +150,8 @@ const [key] = /\S+:default/.exec(await pod(0).exec('debros', 'key', 'issue', '--
 const at = (port: string) => `${pod(0).address}:${pod(0).port(port)}`
 for (const way of [`--peers=${at('client')}`, `--peers=${at('raft')}`, `--url=http://${at('gateway')}`]) {
   await assert.rejects(run(EXECUTABLE, ['query', SELECT.sql, way]), /API key|permission/)
-  if (!way.endsWith(at('raft'))) await run(EXECUTABLE, ['query', SELECT.sql, way, `--key=${key}`])
+  if (!way.endsWith(at('raft')))
+    await run(EXECUTABLE, ['query', SELECT.sql, way, `--key=${key}`, '--allow-http'])
 }
 
 step('all pods restart on new addresses')

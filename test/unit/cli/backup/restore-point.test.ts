@@ -1,7 +1,13 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { resolveRestorePoint } from '../../../../src/cli/backup/archive-source.ts'
 import { formatLocalTime, parseRestorePoint } from '../../../../src/cli/backup/restore-point.ts'
 
 const NOON = new Date(2026, 11, 24, 12)
+
+test('moments - a time is rejected if the nodes set their clocks back around it', async () => {
+  const source = { find: async () => ({ index: 7, laterBefore: { index: 5, timeMs: 2_000 } }) }
+  await expect(resolveRestorePoint(source, { atMs: 1_000 })).rejects.toMatchObject({ code: 'CONFIG_INVALID' })
+})
 
 test('moments - a time is local unless it has a zone, and of today unless it has a date', () => {
   const local = (...parts: [number, number, number, number?, number?, number?]) => ({

@@ -53,7 +53,12 @@ test.each([
     {},
     [`debros restore --at 7 --api https://db --user-file ops --ca-cert 'it'\\''s.pem' --insecure`, NO_PEERS],
   ],
-  ['restore --user ops:secret', { DEBROS_URL: 'https://other' }, ['debros restore --at 7', NO_PEERS]],
+  [
+    'restore --user ops:secret',
+    { DEBROS_URL: 'https://other' },
+    [NO_API, 'debros key list --url https://other'],
+  ],
+  ['migrate sql', { RQLITE_NODES: 'db:5001' }, [NO_API, NO_PEERS]],
   [
     'migrate sql --peers 10.0.0.1:4001 --key secret',
     {},

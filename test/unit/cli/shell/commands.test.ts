@@ -31,7 +31,7 @@ describe('the schema', () => {
     )
     const parameters = asked.map(({ url }) => new URLSearchParams(url.slice(url.indexOf('?'))))
     expect(parameters.map((one) => [one.get('level'), one.get('q')])).toEqual([
-      ['weak', sql],
+      ['linearizable', sql],
       ['strong', sql],
     ])
   })
@@ -50,18 +50,25 @@ test('a server without namespaces - gets no request that it could run in its own
 })
 
 describe('settings', () => {
+  test("rqlite - keeps rqlite's read consistency", async () => {
+    const { port, asked } = await fakeServer(() => [ROWS])
+    const init = { command: 'rqlite' }
+    expect((await shell(port, ['.consistency', 'SELECT 1;'], init)).out).toContain('weak')
+    expect(asked.at(-1)?.url).toBe('/db/request')
+  })
+
   test('.show, .consistency, .mode - have their defaults', async () => {
     const { port } = await fakeServer(() => [])
     expect((await shell(port, ['.show', '.consistency', '.mode', '.changes'])).out).toBe(
       `
   blobarray: off
   changes: off
-  consistency: weak
+  consistency: linearizable
   forcewrites: off
   mode: column
   output: stdout
   timer: off
-weak
+linearizable
 column
 off
 `.slice(1),

@@ -84,7 +84,7 @@ describe('statements', () => {
       stdout: `${TABLE}1 row affected\n2 rows affected\n0 rows affected\n${TABLE}`,
       stderr: 'Error: no such table: bar (line 6)\n',
     })
-    expect(brief(asked)).toEqual(lines.map((line) => `POST /db/request ["${line}"]`))
+    expect(brief(asked)).toEqual(lines.map((line) => `POST /db/request?level=linearizable ["${line}"]`))
   })
 
   test('a statement over lines - runs as a whole', async () => {
@@ -148,14 +148,16 @@ describe('statements', () => {
   })
 
   test('no permission for both - reads and writes use the endpoint for which one is enough', async () => {
-    const { port, asked } = await fakeServer(({ url }) => (url === '/db/request' ? { status: 401 } : [{}]))
+    const { port, asked } = await fakeServer(({ url }) =>
+      url === '/db/request?level=linearizable' ? { status: 401 } : [{}],
+    )
     await shell(port, ['-- a\nselect 1;', 'DELETE FROM t;', '.forcewrites on', 'SELECT 2;'])
     expect(brief(asked)).toEqual([
-      'POST /db/request ["select 1;"]',
-      'POST /db/query ["select 1;"]',
-      'POST /db/request ["DELETE FROM t;"]',
-      'POST /db/execute ["DELETE FROM t;"]',
-      'POST /db/execute ["SELECT 2;"]',
+      'POST /db/request?level=linearizable ["select 1;"]',
+      'POST /db/query?level=linearizable ["select 1;"]',
+      'POST /db/request?level=linearizable ["DELETE FROM t;"]',
+      'POST /db/execute?level=linearizable ["DELETE FROM t;"]',
+      'POST /db/execute?level=linearizable ["SELECT 2;"]',
     ])
   })
 
@@ -230,7 +232,9 @@ describe('transactions', () => {
       'COMMIT;',
     ]
     expect(await shell(port, lines)).toMatchObject({ code: 0, out: `${TABLE}4 rows affected\n` })
-    expect(brief(asked)).toEqual([`POST /db/request?transaction= ${JSON.stringify(lines.slice(1, -1))}`])
+    expect(brief(asked)).toEqual([
+      `POST /db/request?transaction=&level=linearizable ${JSON.stringify(lines.slice(1, -1))}`,
+    ])
   })
 
   test('a failure - is shown where it happened; undone statements are not shown as done', async () => {
@@ -278,7 +282,9 @@ describe('transactions', () => {
       'ROLLBACK TRANSACTION;',
     ])
     expect([code, out]).toEqual([0, TABLE])
-    expect(brief(asked)).toEqual([`POST /db/request?transaction= ${JSON.stringify([...kept, 'ROLLBACK'])}`])
+    expect(brief(asked)).toEqual([
+      `POST /db/request?transaction=&level=linearizable ${JSON.stringify([...kept, 'ROLLBACK'])}`,
+    ])
   })
 
   test.each<[string[], string[]]>([
@@ -348,7 +354,7 @@ describe('a transaction larger than a request may be', () => {
       DEBROS_STATUS,
     )
     expect(await shell(port, dump)).toMatchObject(expected)
-    expect(asked.map(({ url }) => url)).toEqual(['/db/request', '/db/load'])
+    expect(asked.map(({ url }) => url)).toEqual(['/db/request?level=linearizable', '/db/load'])
     const text = asked[1]?.body.replaceAll('\n;\n', '\n').split('\n')
     expect(text).toEqual([...dump.map((line) => line.replace(/ -- .*| TRANSACTION/, '')), ''])
   })
@@ -359,7 +365,7 @@ describe('a transaction larger than a request may be', () => {
   ])('%s - the request is tried', async (_, extra) => {
     const { port, asked } = await willing()
     await shell(port, dump.toSpliced(3, 0, extra))
-    expect(asked.at(-1)?.url).toBe('/db/request?transaction=')
+    expect(asked.at(-1)?.url).toBe('/db/request?transaction=&level=linearizable')
   })
 
   test('a small one - if sqlite3 has dumped a virtual table', async () => {
@@ -383,7 +389,7 @@ describe('a transaction larger than a request may be', () => {
       DEBROS_STATUS,
     )
     expect((await shell(port, dump.slice(1))).code).toBe(0)
-    expect(asked.map(({ url }) => url)).toEqual(['/db/load', '/db/request?transaction='])
+    expect(asked.map(({ url }) => url)).toEqual(['/db/load', '/db/request?transaction=&level=linearizable'])
   })
 })
 
@@ -426,7 +432,7 @@ describe('the connection', () => {
       [off, like, on, probe],
       [on, like, 'SELECT 1;'],
     ])
-    expect(asked[5]?.url).toBe('/db/request?transaction=')
+    expect(asked[5]?.url).toBe('/db/request?transaction=&level=linearizable')
   })
 
   test('a PRAGMA without an answer - is still sent with later requests, which rely on it', async () => {

@@ -1,0 +1,102 @@
+/**
+ * Finds the HTTP API of the cluster that a command means, if `--api` does not give it. A cluster that is named by an address
+ * for clients tells its id and its members' APIs. Those may be loopback or private addresses, which from here can lead to
+ * another cluster, so an API is used only if it reports the same id.
+ */
+import type { Command } from 'commander'
+import { DebrosError, errorMessage } from '../../base/index.ts'
+import { type ConnectionOptions, defaultApis, httpUrls } from '../connect/api-options.ts'
+import { connectOrFailFast } from '../connect/client-command.ts'
+import { clientConfig } from '../connect/client-options.ts'
+import { describeConnectionError } from '../connect/connection-errors.ts'
+import { namedCluster, onlyForShell } from '../connect/named-cluster.ts'
+import { openClient } from '../connect/open-client.ts'
+import { ownCluster } from '../connect/operator.ts'
+import { isExposed } from '../connect/plain-http.ts'
+import type { Io } from '../io.ts'
+import { connectionInit } from './connection.ts'
+
+const ASK_MS = 10_000
+
+/** Sets the command's `--api`, unless it means the default nodes of this machine. Rejects if it finds none. */
+export async function findApi(command: Command, io: Io): Promise<void> {
+  // For the shell, this variable stands for an option, as in rqlite's.
+  if (command.name() === 'shell' && io.env.RQLITE_HOST) return
+  const named = namedCluster({}, io.env)
+  const use = (urls: readonly string[]): void => void command.setOptionValueWithSource('api', urls, 'env')
+  if (named?.kind === 'shell') throw onlyForShell('--api')
+  // The usual ports may be another cluster's while the nodes whose data is here are stopped.
+  if (named === undefined && ownCluster()?.apis.length !== 0) return
+  const listed = apisOfVariable(command, io)
+  if (named?.kind === 'api') return use(listed)
+  try {
+    use(await apisOfCluster(command.opts(), listed, io))
+  } catch (cause) {
+    if (!(cause instanceof DebrosError) || /CONFIG_INVALID$/.test(cause.code)) throw cause
+    const [whose, otherwise] =
+      named === undefined
+        ? ['whose data is here', 'start its nodes']
+        : [`that ${named.by} names`, `unset ${named.by} to use this machine's`]
+    const message =
+      `cannot find the HTTP API of the cluster ${whose}: ${errorMessage(cause)}\n` +
+      `Nothing was done. Give its address with --api, use "debros cluster tunnel --" after "cluster up", or ${otherwise}.`
+    throw new DebrosError('NODE_UNREACHABLE', message, { cause, retryable: true })
+  }
+}
+
+/** The URLs in `RQLITE_NODES`. A user in them signs the command in, unless it has another. */
+function apisOfVariable(command: Command, { env }: Io): readonly string[] {
+  const { RQLITE_NODES: text = '' } = env
+  if (text.trim() === '') return []
+  const users = /(?<=^|,|\/\/)([^/,]*)@/g
+  const [, user] = new RegExp(users).exec(text) ?? []
+  try {
+    if (
+      user !== undefined &&
+      (command.opts().user ?? command.opts().userFile ?? env.DEBROS_USER) === undefined
+    )
+      command.setOptionValueWithSource('user', decodeURIComponent(user.trim()), 'env')
+    return httpUrls(text.replace(users, ''))
+  } catch (cause) {
+    throw new DebrosError('CONFIG_INVALID', `RQLITE_NODES: ${errorMessage(cause)}`, { cause })
+  }
+}
+
+/** Asks the cluster as a client. Returns those of `listed`, or else of its own and this machine's APIs, that belong to it. */
+async function apisOfCluster(
+  options: ConnectionOptions,
+  listed: readonly string[],
+  io: Io,
+): Promise<readonly string[]> {
+  const { user, userFile } = options // a --key-file of these commands is not an API key
+  const config = clientConfig({ user, userFile, timeout: ASK_MS }, io)
+  await using client = await openClient(config)
+  await connectOrFailFast(client)
+  const network = client.network()
+  const [{ clusterId, nodeId }, members] = await Promise.all([network.getStatus(), network.getPeers()])
+  // Whoever names an HTTPS URL does not expect a password or a backup to cross the network unencrypted.
+  const wantsTls = /^(?:https|wss):/i.test(String(config.url))
+  const advertised = members
+    .toSorted((a, b) => Number(b.id === nodeId) - Number(a.id === nodeId))
+    .flatMap(({ apiUrl }) =>
+      URL.canParse(apiUrl) && !(wantsTls && isExposed(new URL(apiUrl))) ? apiUrl : [],
+    )
+  const { fetch } = connectionInit(options, io.env)
+  const problemAt = async (url: string): Promise<string | undefined> => {
+    const status = `${url.replace(/\/+$/, '')}/status?key=store.cluster_id`
+    const response = await fetch(status, { signal: AbortSignal.timeout(ASK_MS) })
+    if (response.status === 401) return 'needs a user with the permission status'
+    if (!response.ok) return `status ${response.status}`
+    return (await response.json()) === clusterId ? undefined : 'another cluster'
+  }
+  const local = defaultApis().filter((url) => !advertised.includes(url))
+  const tried: string[] = []
+  for (const urls of listed.length > 0 ? [listed] : [advertised, local]) {
+    const problems = await Promise.all(urls.map((url) => problemAt(url).catch(describeConnectionError)))
+    const found = urls.filter((_, i) => problems[i] === undefined)
+    // Failover needs one scheme for all.
+    if (found.length > 0) return found.filter((url) => url.split(':')[0] === found[0]?.split(':')[0])
+    tried.push(...urls.map((url, i) => `${url} (${problems[i]})`))
+  }
+  throw new DebrosError('NODE_UNREACHABLE', `tried ${tried.join(', ')}`, { retryable: true })
+}

@@ -1,0 +1,136 @@
+/** Commands act on the cluster and the namespace that the user means, or on none. */
+import { statSync, writeFileSync } from 'node:fs'
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { RemoteNetwork } from '../../src/client/services/network-info.ts'
+import { createNode, type DebrosNode, MemoryDataDir } from '../../src/index.ts'
+import { debrosWith } from '../unit/cli/fake-io.ts'
+import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
+
+// Stands in for the default ports, where a developer's cluster can listen.
+const here = vi.hoisted(() => ({ apis: [], peers: [] }))
+vi.mock('../../src/cli/connect/operator.ts', async (original) => ({
+  ...(await original()),
+  ownCluster: () => ({ user: '', ...here }),
+}))
+
+let local: DebrosNode
+let named: DebrosNode
+const debros = (line, env = {}, input = '') => debrosWith(input, line.split(' '), env)
+const placeIn = async (node, namespace = 'default') =>
+  (await node.database.query('SELECT x FROM place', [], { namespace })).values.flat()
+
+beforeAll(async () => {
+  const start = () => createNode({ dataDir: new MemoryDataDir(), http: { port: 0 }, gateway: {} })
+  ;[local, named] = await Promise.all([start(), start()])
+})
+
+afterAll(() => Promise.all([local, named].map((node) => node[Symbol.asyncDispose]())))
+
+beforeEach(async () => {
+  Object.assign(here, { apis: [local.apiUrl], peers: [local.multiaddrs[0]] })
+  for (const [node, namespace, x] of [
+    [local, 'default', 'local'],
+    [local, 'shop', 'shop'],
+    [named, 'default', 'named'],
+  ])
+    await node.database.transaction(['DROP TABLE IF EXISTS place', `CREATE TABLE place AS SELECT '${x}' x`], {
+      namespace,
+    })
+  const before = process.cwd()
+  process.chdir(temporaryDirectory())
+  writeFileSync('new.sql', "CREATE TABLE place AS SELECT 'restored' x;")
+  onTestFinished(() => {
+    process.chdir(before)
+    vi.unstubAllEnvs().restoreAllMocks()
+  })
+})
+
+const NAMES = {
+  BOOTSTRAP_PEERS: () => ({ BOOTSTRAP_PEERS: named.multiaddrs[0] }),
+  DEBROS_URL: async () => ({
+    DEBROS_URL: named.gatewayUrl,
+    DEBROS_API_KEY: (await named.identity.issue({}, { namespace: 'default' })).text,
+  }),
+  RQLITE_NODES: () => {
+    vi.stubEnv('RQLITE_NODES', named.apiUrl)
+    return { RQLITE_NODES: named.apiUrl }
+  },
+}
+
+test.each(Object.keys(NAMES))('%s names the cluster for every command', async (name) => {
+  const env = await NAMES[name]()
+  expect((await debros('query SELECT*FROM`place`', env)).out).toContain('named')
+  expect((await debros('shell', env, 'SELECT * FROM place;')).out).toContain('named')
+  expect((await debros('restore new.sql --replace', env)).code).toBe(0)
+  expect([await placeIn(local), await placeIn(named)]).toEqual([['local'], ['restored']])
+})
+
+test.each([
+  [{ BOOTSTRAP_PEERS: '127.0.0.1:1' }, 1, 'that BOOTSTRAP_PEERS names'],
+  [{ DEBROS_URL: 'http://127.0.0.1:1' }, 1, 'that DEBROS_URL names'],
+  [{ RQLITE_NODES: '127.0.0.1:1' }, 1, 'cannot reach 127.0.0.1:1'],
+  [{ RQLITE_HOST: '127.0.0.1:1' }, 2, 'only for the shell'],
+])('a restore does not fall back to this machine from %o', async (env, code, advice) => {
+  expect(await debros('restore new.sql --replace', env)).toMatchObject({
+    code,
+    error: expect.stringContaining(advice),
+  })
+  expect(await placeIn(local)).toEqual(['local'])
+})
+
+test('an advertised or local API is used only if it has the id of the named cluster', async () => {
+  const advertised = [{ id: named.id, apiUrl: local.apiUrl }]
+  vi.spyOn(RemoteNetwork.prototype, 'getPeers').mockResolvedValue(advertised)
+  const restore = () => debros('restore new.sql --replace', NAMES.BOOTSTRAP_PEERS())
+  expect(await restore()).toMatchObject({ code: 1, error: expect.stringContaining('(another cluster)') })
+  here.apis.push(named.apiUrl)
+  expect((await restore()).code).toBe(0)
+  expect([await placeIn(local), await placeIn(named)]).toEqual([['local'], ['restored']])
+})
+
+test('the usual ports do not stand in for the stopped nodes whose data is here', async () => {
+  Object.assign(here, { apis: [], peers: ['/ip4/127.0.0.1/tcp/1'] })
+  expect((await debros('status')).error).toContain('the cluster whose data is here')
+})
+
+test("in a project's folder, commands use its namespace, and say so", async () => {
+  writeFileSync('debros.json', '{ "namespace": "shop" }')
+  const said = { code: 0, error: expect.stringContaining('Using the namespace shop of debros.json') }
+  expect(await debros("exec INSERT/**/INTO`place`VALUES('more')")).toMatchObject(said)
+  expect(await placeIn(local, 'shop')).toEqual(['shop', 'more'])
+  expect((await debros('shell', {}, 'SELECT * FROM place;')).out).toContain('more')
+  expect(await debros('backup shop.db')).toMatchObject(said)
+  expect((await debros('restore shop.db --replace --namespace copy')).code).toBe(0)
+  expect(await placeIn(local, 'copy')).toEqual(['shop', 'more'])
+
+  expect((await debros('network-cli query SELECT*FROM`place`')).out).toContain('local')
+  const { text } = await local.identity.issue({}, { namespace: 'default' })
+  expect((await debros('query SELECT*FROM`place`', { DEBROS_API_KEY: text })).out).toContain('local')
+  expect((await debros('backup --all all.tar')).out).toMatch(/Backed up \d+ namespaces/)
+  expect((await debros('peers')).error).toBe('')
+
+  for (const line of [
+    'restore new.sql --replace',
+    'restore --at 1 --yes',
+    'import postgres://127.0.0.1:1/a --replace',
+  ])
+    expect(await debros(line)).toMatchObject({ code: 2, error: expect.stringContaining('--namespace shop') })
+  writeFileSync('debros.json', '{ "namespace": "shop"')
+  expect((await debros('backup shop.db')).code).toBe(2)
+})
+
+test('a suggested command names the cluster that a variable has led to', async () => {
+  await debros('backup named.db', NAMES.BOOTSTRAP_PEERS())
+  expect((await debros('restore named.db', NAMES.BOOTSTRAP_PEERS())).error).toContain(
+    `debros backup FILE --api ${named.apiUrl}`,
+  )
+})
+
+test('only their owner can read the files with data that commands write', async () => {
+  writeFileSync('old.db', '', { mode: 0o644 })
+  await debros('backup old.db')
+  await debros('backup --sql new.sql.gz')
+  await debros('shell', {}, '.backup a\n.dump b\n.sysdump c\n.output d\n')
+  for (const file of ['old.db', 'new.sql.gz', 'a', 'b', 'c', 'd'])
+    expect([file, statSync(file).mode & 0o777]).toEqual([file, 0o600])
+})
