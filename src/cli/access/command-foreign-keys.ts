@@ -1,5 +1,6 @@
 /** `debros foreign-keys`: checks the foreign keys of a namespace, and turns their enforcement on or off. */
 
+import type { NetworkClient } from '../../client/index.ts'
 import { describeViolation, type KeyViolation, keyViolations } from '../../sql/portable/index.ts'
 import type { CommandContext } from '../command-context.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
@@ -7,18 +8,21 @@ import { EXIT_NO, EXIT_OK } from '../exit-codes.ts'
 import { prettyJson } from '../io.ts'
 import { visible } from '../terminal/display.ts'
 import { formatTable } from '../terminal/table.ts'
-import { queryOf } from '../unenforced-keys.ts'
 
 type Call = CommandCall<{ readonly force?: boolean }>
 
 const HELP = `
-The setting is stored in the namespace's database, and is the default for every protocol and caller. Exit code 3 means that there are violations.
+A new namespace, except default, enforces them from its first write. The setting is stored in the namespace's database, and is the default for every protocol and caller. Exit code 3 means that there are violations.
 
 Examples:
   $ debros foreign-keys check --namespace shop
   $ debros foreign-keys on --namespace shop
   $ debros query "PRAGMA foreign_key_check" --namespace shop    list the violating rows
 `
+
+function queryOf(client: NetworkClient): Parameters<typeof keyViolations>[0] {
+  return async (statements) => (await client.services().database.query(statements)).results
+}
 
 export function addForeignKeysCommand(context: CommandContext): void {
   const parent = context.program.command('foreign-keys').summary('check and enforce foreign keys')

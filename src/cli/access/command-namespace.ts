@@ -38,8 +38,7 @@ Examples:
 `
 
 const DELETES = 'Deletes the database, keys, topics, API keys and grants, and leaves a tombstone.'
-const ERASES =
-  'Removes deleted data for good, with a VACUUM that may renumber implicit rowids. Drops the earlier restore points of ALL namespaces.'
+const ERASES = 'Removes deleted data for good. Drops the earlier restore points of ALL namespaces.'
 const PLACEHOLDERS = { ms: 'duration', bytes: 'size', perSecond: 'number' } as const
 const COLUMNS = ['NAME', 'STORED', 'REQUESTS', 'WRITE TIME', 'READ TIME', 'WRITTEN', 'REJECTED', 'OWNER']
 

@@ -6,7 +6,6 @@ import { EXIT_NO } from '../exit-codes.ts'
 import { type Io, prettyJson } from '../io.ts'
 import { visible } from '../terminal/display.ts'
 import { formatTable } from '../terminal/table.ts'
-import { warnOfUnenforcedKeys } from '../unenforced-keys.ts'
 
 const HELP = `
 Rules for tables and views are stored in the table debros_rules. They apply to restricted callers (those with the right "rows"); other callers see every row.
@@ -41,7 +40,6 @@ export function addRulesCommand(context: CommandContext): void {
     const checked = await checkRules(call.client.services().database, caller)
     if (call.json) call.io.out(prettyJson(checked))
     else describe(call.io, checked, id)
-    await warnOfUnenforcedKeys(call.client, call.io)
     return checked.some(({ problems }) => problems.length > 0) ? EXIT_NO : undefined
   })
 }

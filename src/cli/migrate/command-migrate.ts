@@ -5,7 +5,6 @@ import type { CommandContext } from '../command-context.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
 import { EXIT_NO, EXIT_OK, EXIT_UNKNOWN, exitCodeOf } from '../exit-codes.ts'
 import { visible } from '../terminal/display.ts'
-import { warnOfUnenforcedKeys } from '../unenforced-keys.ts'
 import { MIGRATION_CHECKS } from './findings.ts'
 import type { MigrateOptions } from './migrator.ts'
 import { MigrationReport } from './report.ts'
@@ -60,7 +59,6 @@ async function migrate(
       report,
     )
     report.end(!isDone ? 'stopped' : options.dryRun ? 'rehearsed' : 'done')
-    if (isDone) await warnOfUnenforcedKeys(client, io)
     return isDone ? EXIT_OK : EXIT_NO
   } catch (error) {
     if (!(error instanceof DebrosError)) throw error
