@@ -9,6 +9,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import WebSocket from 'ws'
 import { silentLogger as logger } from '../../../src/base/index.ts'
 import { newClient } from '../../../src/client/index.ts'
+import { platform } from '../../../src/client/platform/node.ts'
 import { createNode, MemoryDataDir } from '../../../src/index.ts'
 import { createIdentity, PeerHost, RpcService } from '../../../src/p2p/index.ts'
 import { configureNginx, isInstalled } from '../../conformance/gateway/reverse-proxies.ts'
@@ -43,7 +44,7 @@ async function start(setup: Setup) {
   let output = ''
   for (const command of setup.commands(directory)) {
     const words = command.split(' ')
-    if (words[0] === 'node') words.push('--login-providers', 'logins.json')
+    if (words.includes('node')) words.push('--login-providers', 'logins.json')
     words.splice(
       words.findIndex((word) => !word.includes('=')),
       0,
@@ -144,17 +145,20 @@ test.for(Object.keys(SETUPS))('outsiders neither read nor change anything: %s', 
       (await operator.keys().list({ namespace })).filter((key) => key.name === CANARY),
     ])
   await operator.database().query('CREATE TABLE t (a)', [], { namespace: CANARY })
-  // A wallet's token outlives its grant.
-  const formerWallets = await Array.fromAsync(['default', 'shop'], async (namespace) => {
-    const wallet = ethereumWallet()
-    const logins = operator.logins()
-    await logins.grant(wallet.address, ['read'], { namespace })
-    const { nonce } = await logins.challenge({ wallet: wallet.address }, { namespace })
-    const proof = { wallet: wallet.address, nonce, signature: wallet.sign(nonce) }
-    const { accessToken } = await logins.verify(proof, { namespace })
-    await logins.grant(wallet.address, [], { namespace })
-    return { ...targets[namespace], accessToken: accessToken.text }
-  })
+  const tokenOfWallet = async (namespace: string, rightsAfterwards) => {
+    const [{ address: wallet, sign }, logins] = [ethereumWallet(), operator.logins()]
+    await logins.grant(wallet, ['read'], { namespace })
+    const { nonce } = await logins.challenge({ wallet }, { namespace })
+    const { accessToken } = await logins.verify({ wallet, nonce, signature: sign(nonce) }, { namespace })
+    await logins.grant(wallet, rightsAfterwards, { namespace })
+    return accessToken.text
+  }
+  // A token outlives its grant. A wallet that administers another namespace is like that namespace's key.
+  const wallets = [
+    ['wallet', { ...targets.default, accessToken: await tokenOfWallet('default', []) }],
+    ['wallet', { ...targets.shop, accessToken: await tokenOfWallet('shop', []) }],
+    ['key', { ...targets.default, accessToken: await tokenOfWallet('of-a-wallet', ['admin']) }],
+  ]
   const before = await state()
   const { text: apiKey } = await operator.keys().issue({ rights: ['admin'] }, { namespace: 'other' })
 
@@ -174,7 +178,7 @@ test.for(Object.keys(SETUPS))('outsiders neither read nor change anything: %s', 
       probe(port, at, { ...targets.notes, accessToken: await provider.token('mallory', 'notes') }),
     )
     if (port === 5001) continue
-    for (const wallet of formerWallets) await record('wallet', probe(port, at, wallet))
+    for (const [kind, wallet] of wallets) await record(kind, probe(port, at, wallet))
     for (const namespace of ['default', 'shop', 'unused']) {
       const url = `http://127.0.0.1:${at}`
       const accessToken =
@@ -211,6 +215,9 @@ test.for(Object.keys(SETUPS))('outsiders neither read nor change anything: %s', 
       }
     },
   )
+  using _sockets = vi
+    .spyOn(platform, 'newSocket')
+    .mockImplementation(async (url) => new globalThis.WebSocket(url))
   for (const port of [...setup.open, ...setup.local]) {
     const at = await server.dial('127.0.0.1', port)
     await record('page', probe(port, at, { ...targets.default, origin: ORIGIN }))
