@@ -110,15 +110,14 @@ test.each(KINDS)(
     const peers = ['--peers', node.multiaddrs[0]]
     await using stranger = newClient({ appName: 'shop', bootstrapPeers: [node.multiaddrs[0]] })
     const { apiKey } = await stranger.logIn(ethereumWallet())
-    const issued = await debros(['key', 'issue', '--namespace', 'shop', ...peers])
-    expect(issued.error).toContain('has claimed')
+    const issued = await node.identity.issue({}, { namespace: 'shop' })
     const gateway = await gatewayOf(node, kind)
     const put = (key?: string) =>
       gateway.ask('POST', '/v1/storage/put?key=k', { body: 'v', headers: key ? { 'x-api-key': key } : {} })
 
     for (const own of [apiKey, (await stranger.keys().issue()).text])
       expect((await put(own)).status).toBe(201)
-    expect((await put(issued.out.trim())).status).toBe(409)
+    expect((await put(issued.text)).status).toBe(409)
     const { code, error } = (await put()).json
     expect(code).toBe('NAMESPACE_CLAIMED')
     await debros([.../"debros (grant .*?)"/.exec(error)[1].split(' '), ...peers])

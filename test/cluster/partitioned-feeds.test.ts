@@ -107,7 +107,7 @@ test('without a node that has a leader, subscribers are told, and resume later',
   expect((await fetch(url)).status).toBe(503)
   const again = await fetch(url, { headers: { accept: 'text/event-stream' } })
   expect([again.status, await again.text()]).toEqual([200, expect.stringContaining('retry:')])
-  await first.pubsub.publish('news', Buffer.from('local'))
+  await first.pubsub.publish('news', Buffer.from('local'), { mustBeKept: false })
   await expect.poll(listeners.get('topic'), SOON).toBe(true)
 
   cluster.heal()
