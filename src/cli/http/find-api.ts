@@ -71,7 +71,7 @@ async function apisOfCluster(
   const { user, userFile } = options // a --key-file of these commands is not an API key
   const config = clientConfig({ user, userFile, timeout: ASK_MS, allowHttp: true }, io)
   // These commands have no --allow-http, so they need other advice.
-  if ([config.url ?? []].flat().some((url) => URL.canParse(url) && isExposed(new URL(url))))
+  if ([config.url ?? []].flat().some((url) => URL.canParse(String(url)) && isExposed(new URL(url))))
     throw new DebrosError('CONFIG_INVALID', 'DEBROS_URL is not encrypted. Use an https URL, or give --api')
   await using client = await openClient(config)
   await connectOrFailFast(client)
