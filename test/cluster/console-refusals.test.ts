@@ -83,7 +83,7 @@ test("failed requests - list sign-ins in the credential's namespace, without the
       .sort()
       .join()
   expect(await reasons('shop')).toMatch(/refresh token.*revoked.*another app/)
-  expect(await reasons('front')).toBe('missing API key,there is no such API key')
+  expect(await reasons('front')).toBe('missing API key,this is not an API key')
   for (const secret of [text, token, 'tulip']) expect(JSON.stringify(await listed())).not.toContain(secret)
 })
 

@@ -1,5 +1,5 @@
 /** Which credentials a gateway needs by default, and how they end. */
-import { beforeAll, expect, onTestFinished, test } from 'vitest'
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { CallerServices } from '../../src/cli/gateway/gateway-services.ts'
 import { newClient } from '../../src/client/index.ts'
 import { createNode, type DebrosNode, MemoryDataDir } from '../../src/index.ts'
@@ -33,25 +33,27 @@ async function gatewayWith(kind: string, apiKeys) {
   return async (key: string) => (await ask('GET', '/v1/auth/whoami', { headers: { 'x-api-key': key } })).json
 }
 
-test.each(['embedded', 'standalone'])('a configured key works only where it is listed: %s', async (kind) => {
-  const text = `the key of the ${kind}`
-  const listing = await gatewayWith(kind, [{ text, namespace: 'shop' }])
-  expect(await listing(text)).toMatchObject({ namespace: 'shop' })
+describe.each(['embedded', 'standalone'])('%s gateway', (kind) => {
+  test('a configured key works only where it is listed', async () => {
+    const text = `the key of the ${kind}`
+    const listing = await gatewayWith(kind, [{ text, namespace: 'shop' }])
+    expect(await listing(text)).toMatchObject({ namespace: 'shop' })
 
-  const [without, moved] = [
-    await gatewayWith(kind, []),
-    await gatewayWith(kind, [{ text, namespace: 'lib' }]),
-  ]
-  // Whoever has the key can compute its regular form.
-  for (const key of [text, keyTextOf(text)]) {
-    expect(await without(key)).toMatchObject(INVALID)
-    expect(await moved(key)).toMatchObject(INVALID)
-    for (const url of [node.gatewayUrl, node.apiUrl])
-      expect(await post(`${url}/console/api/session`, { 'x-api-key': key })).toMatchObject(INVALID)
-  }
-  await using client = newClient({ appName: 'shop', url: node.gatewayUrl, apiKey: keyTextOf(text) })
-  await expect(client.keys().whoAmI()).rejects.toMatchObject(INVALID)
-  expect(await listing(text)).toMatchObject({ namespace: 'shop' })
+    const [without, moved] = [
+      await gatewayWith(kind, []),
+      await gatewayWith(kind, [{ text, namespace: 'lib' }]),
+    ]
+    // Whoever has the key can compute its regular form.
+    for (const key of [text, keyTextOf(text)]) {
+      expect(await without(key)).toMatchObject(INVALID)
+      expect(await moved(key)).toMatchObject(INVALID)
+      for (const url of [node.gatewayUrl, node.apiUrl])
+        expect(await post(`${url}/console/api/session`, { 'x-api-key': key })).toMatchObject(INVALID)
+    }
+    await using client = newClient({ appName: 'shop', url: node.gatewayUrl, apiKey: keyTextOf(text) })
+    await expect(client.keys().whoAmI()).rejects.toMatchObject(INVALID)
+    expect(await listing(text)).toMatchObject({ namespace: 'shop' })
+  })
 })
 
 test("logging out everywhere ends the wallet's API key, and no token buys another", async () => {

@@ -263,6 +263,7 @@ test('an upgrade - exempts existing namespaces from the defaults, and doctor say
     const started = await createNode({
       timing: { ...PATIENT_CATCH_UP, ...STOPPED_CLOCK },
       dataDir,
+      requireWalletGrant: false,
       http: { host: '127.0.0.1', port: 0 },
     })
     await expect.poll(() => started.cluster.ready).toBe(true)
@@ -301,7 +302,7 @@ test('an upgrade - exempts existing namespaces from the defaults, and doctor say
 test('default limits - stop an endless write in any namespace, and never raise those of wallets', {
   tags: 'ci',
 }, async () => {
-  await using own = await createNode({ dataDir: new MemoryDataDir() })
+  await using own = await createNode({ dataDir: new MemoryDataDir(), requireWalletGrant: false })
   await own.namespaces.limit('*', { writeTimeMs: 150, storedBytes: 2 ** 20 })
   const endless = 'CREATE TABLE t AS WITH n(i) AS (SELECT 1 UNION ALL SELECT 1 FROM n) SELECT count(*) FROM n'
   await expect(own.database.transaction([endless], { namespace: 'new' })).rejects.toThrow('writeTimeMs')

@@ -1,6 +1,6 @@
 /** By default, a new wallet is not a credential. */
 import { setImmediate } from 'node:timers/promises'
-import { beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Identity } from '../../src/auth/identity.ts'
 import { CallerServices } from '../../src/cli/gateway/gateway-services.ts'
 import { newClient } from '../../src/client/index.ts'
@@ -88,9 +88,8 @@ test('required grants - an earlier owner stays', async () => {
   }
 })
 
-test.each(['embedded', 'standalone'])(
-  'local sign-ins - only they claim, open or enter what was opened, at the %s gateway',
-  async (kind) => {
+describe.each(['embedded', 'standalone'])('%s gateway', (kind) => {
+  test('local sign-ins - only they claim, open or enter what was opened', async () => {
     const options = { requireWalletGrant: 'local', openToWallets: true }
     await using one = await createNode({ dataDir: new MemoryDataDir(), ...options })
     const standalone = new CallerServices({ appName: 'default', bootstrapPeers: [one.multiaddrs[0]] })
@@ -115,5 +114,5 @@ test.each(['embedded', 'standalone'])(
     }
     await one.login.grant('*', ['read'])
     expect(await signIn('default', strangers[0])).toBe('has rights')
-  },
-)
+  })
+})

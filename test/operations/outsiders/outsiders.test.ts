@@ -12,6 +12,7 @@ import { newClient } from '../../../src/client/index.ts'
 import { platform } from '../../../src/client/platform/node.ts'
 import { createNode, MemoryDataDir } from '../../../src/index.ts'
 import { createIdentity, PeerHost, RpcService } from '../../../src/p2p/index.ts'
+import { keyTextOf } from '../../../src/server/gateway/configured-keys.ts'
 import { configureNginx, isInstalled } from '../../conformance/gateway/reverse-proxies.ts'
 import { need } from '../../needs.ts'
 import { removeDirectory, temporaryDirectory } from '../../processes/children.ts'
@@ -187,6 +188,18 @@ test.for(Object.keys(SETUPS))('outsiders neither read nor change anything: %s', 
           : await signIn({ bootstrapPeers: [`127.0.0.1:${at}`] }, namespace)
       expect.soft(accessToken, `a new wallet in ${namespace}, at ${port}`).toBeUndefined()
     }
+  }
+  if (setup.configuredKey) {
+    // Whoever once had the key can compute its regular form, which must not get around the gateway's list.
+    const whoami = `http://127.0.0.1:${await outside.dial(SERVER_ADDRESS, 8080)}/v1/auth/whoami`
+    expect((await fetch(whoami, { headers: { 'x-api-key': setup.configuredKey } })).status).toBe(200)
+    const bootstrapPeers = [`127.0.0.1:${await outside.dial(SERVER_ADDRESS, 4001)}`]
+    await using holder = newClient({
+      appName: 'shop',
+      bootstrapPeers,
+      apiKey: keyTextOf(setup.configuredKey),
+    })
+    await expect(holder.keys().whoAmI()).rejects.toMatchObject({ code: 'AUTH_INVALID' })
   }
   // With a bare `proxy_pass`, callers look local. That must not matter to a gateway.
   if (setup.open.includes(8080))

@@ -15,6 +15,8 @@ export interface Setup {
   readonly local: readonly number[]
   /** Whether wallets on the node's machine need no grant. */
   readonly isForDevelopment?: boolean
+  /** A key in the gateway's settings. */
+  readonly configuredKey?: string
   /** `name:password` */
   readonly operator?: (directory: string) => string
 }
@@ -30,6 +32,7 @@ export const SETUPS: Record<string, Setup> = {
     local: [4001, 4101, 5001, 6001, 7001],
   },
   'make run-node, make run-gateway': {
+    configuredKey: 'the-key-of-the-shop',
     isForDevelopment: true,
     commands: (directory) => {
       cpSync(join(ROOT, 'configs'), join(directory, 'configs'), { recursive: true })
