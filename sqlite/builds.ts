@@ -7,12 +7,13 @@ import { readFileSync } from 'node:fs'
 import type { Change } from './changes.ts'
 import { DETERMINISM } from './determinism/determinism.ts'
 import { FAILURES } from './failures/failures.ts'
-import { FOREIGN_KEYS } from './foreign-keys/foreign-keys.ts'
+import { FOREIGN_KEYS, NEW_DATABASES, UNENFORCED_KEYS } from './foreign-keys/foreign-keys.ts'
 import { LIBSQL } from './libsql/libsql.ts'
 import { METER } from './meter/meter.ts'
 import { PAGE_BUDGET } from './page-budget/page-budget.ts'
 import { ROW_SECURITY } from './row-security/row-security.ts'
 import { RULE_COSTS, RULE_PLANS } from './row-security/rule-plans.ts'
+import { KEPT_ROWIDS } from './rowids/rowids.ts'
 import { DEVICE_WRITES } from './sync/device-writes.ts'
 
 export interface Build {
@@ -107,6 +108,21 @@ const RULES_6: Build = {
   changes: [...RULES_5.changes, ...FAILURES, ...LIBSQL, ...RULE_PLANS],
 }
 
+const RULES_7: Build = {
+  ...RULES_6,
+  name: 'rules-7',
+  options: [...RULES_6.options, 'DEBROS_DETERMINISM'],
+  functions: [
+    ...RULES_6.functions,
+    'debros_bypasses_caches',
+    'debros_list_without_columns',
+    'debros_page_budget',
+    'debros_failed_key',
+    'debros_keep_children',
+  ],
+  changes: [...RULES_6.changes, ...DETERMINISM, ...PAGE_BUDGET, ...FOREIGN_KEYS, ...RULE_COSTS],
+}
+
 /** From the oldest to the newest. */
 export const BUILDS: readonly Build[] = [
   // For entries by the rules before 4, which were made when nodes ran sql.js. `SQLITE_ENABLE_PREUPDATE_HOOK` would
@@ -120,18 +136,12 @@ export const BUILDS: readonly Build[] = [
   },
   RULES_5,
   RULES_6,
+  RULES_7,
   {
-    ...RULES_6,
-    name: 'rules-7',
-    options: [...RULES_6.options, 'DEBROS_DETERMINISM'],
-    functions: [
-      ...RULES_6.functions,
-      'debros_bypasses_caches',
-      'debros_list_without_columns',
-      'debros_page_budget',
-      'debros_failed_key',
-      'debros_keep_children',
-    ],
-    changes: [...RULES_6.changes, ...DETERMINISM, ...PAGE_BUDGET, ...FOREIGN_KEYS, ...RULE_COSTS],
+    ...RULES_7,
+    name: 'rules-9',
+    options: [...RULES_7.options, 'DEBROS_DEFAULT_KEYS'],
+    functions: [...RULES_7.functions, 'debros_keys_if_empty'],
+    changes: [...RULES_7.changes, ...NEW_DATABASES, ...UNENFORCED_KEYS, KEPT_ROWIDS],
   },
 ]

@@ -35,6 +35,11 @@ static int drawKey(void *pVdbe, void *pOp, void *pCursor, long long *pKey);
 #else
 # define SINCE_7(code)
 #endif
+#ifdef DEBROS_DEFAULT_KEYS
+# define SINCE_9(code) code
+#else
+# define SINCE_9(code)
+#endif
 
 #include "failures/failures.h"
 
@@ -136,4 +141,9 @@ int emscripten_resize_heap(size_t size){
 #include "foreign-keys/adoption.c"
 #include "foreign-keys/orphans.c"
 #include "foreign-keys/violations.c"
+#endif
+
+#ifdef DEBROS_DEFAULT_KEYS
+#include "foreign-keys/new-databases.c"
+#include "foreign-keys/unenforced.c"
 #endif

@@ -37,6 +37,7 @@ const CALLS = {
   debros_foreign_keys: 'nn',
   debros_safe_drops: 'nn',
   debros_keep_children: 'nn',
+  debros_keys_if_empty: 'nn',
   debros_list_without_columns: 'nn',
   debros_keeps_changes: 'n',
   debros_changed_at: 'nn',

@@ -371,6 +371,7 @@ static void replayOnHandle(void *p){
   else if( lineIs("debros_foreign_keys") ) debros_foreign_keys(p, integerAt(2));
   else if( lineIs("debros_safe_drops") ) debros_safe_drops(p, integerAt(2));
   else if( lineIs("debros_keep_children") ) debros_keep_children(p, integerAt(2));
+  else if( lineIs("debros_keys_if_empty") ) debros_keys_if_empty(p, integerAt(2));
   else if( lineIs("debros_list_without_columns") ) debros_list_without_columns(p, integerAt(2));
   else if( lineIs("debros_keeps_changes") ) compare(debros_keeps_changes(p));
   else if( lineIs("debros_changed_at") ) debros_changed_at(p, integerAt(2));

@@ -79,6 +79,7 @@ static int isGuardedKey(sqlite3 *db, FKey *pKey){
 
 /* Called when a caller's statement starts. */
 static void forgetWaitingChildren(const sqlite3 *db){
+  SINCE_9(if( guardsUnenforced(db) && !db->autoCommit ) return);
   if( db==rls.db && db->nDeferredCons==0 && db->nDeferredImmCons==0 ) sqlite3Fts3HashClear(&waitingChildren);
 }
 

@@ -118,3 +118,38 @@ export const FOREIGN_KEYS: readonly Change[] = [
   ...ADOPTION,
   ...VIOLATIONS,
 ]
+
+/** From feature level 9: see new-databases.c. */
+export const NEW_DATABASES: readonly Change[] = [
+  after('struct sqlite3 {', 'int hasKeysIfEmpty;'),
+  before('static int newDatabase(BtShared*);', 'static void initSettings(BtShared*, u8*);'),
+  after('  memset(&data[24], 0, 100-24);', 'initSettings(pBt, data);'),
+]
+
+/** From feature level 9: see unenforced.c. */
+export const UNENFORCED_KEYS: readonly Change[] = [
+  before(
+    'SQLITE_PRIVATE void sqlite3RegisterJsonFunctions(void);',
+    `static int guardsUnenforced(const sqlite3*);
+    static int hasUnenforcedGuard(sqlite3*, Table*);
+    static void codeUnenforcedKeys(Parse*, Table*, int regOld, int regNew, int *aChange, int changesRowid);
+    static void forgetUndoneChildren(const sqlite3*);`,
+  ),
+  before(
+    '  /* If foreign-keys are disabled, this function is a no-op. */',
+    'codeUnenforcedKeys(pParse, pTab, regOld, regNew, aChange, bChngRowid);',
+  ),
+  [
+    'if( db->flags & SQLITE_ForeignKeys ){\n        sqlite3FkCheck',
+    'if( (db->flags & SQLITE_ForeignKeys) || guardsUnenforced(db) ){\n        sqlite3FkCheck',
+  ],
+  [
+    'required */\n  if( pParse->db->flags&SQLITE_ForeignKeys && IsOrdinaryTable(pTab) ){',
+    'required */\n  if( (pParse->db->flags&SQLITE_ForeignKeys && IsOrdinaryTable(pTab)) || hasUnenforcedGuard(pParse->db, pTab) ){',
+  ],
+  start('sqlite3FkOldmask', 'if( hasUnenforcedGuard(pParse->db, pTab) ) return 0xffffffff;'),
+  [
+    'if( (db->flags & (SQLITE_RecTriggers|SQLITE_ForeignKeys))==0 ){',
+    'if( (db->flags & (SQLITE_RecTriggers|SQLITE_ForeignKeys))==0 && !guardsUnenforced(db) ){',
+  ],
+]

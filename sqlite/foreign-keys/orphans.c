@@ -27,6 +27,7 @@ static void forgiveOrphans(Vdbe *v){
 static int childColumnOf(const sqlite3 *db, FKey *pKey, Table *pParent){
   int i;
   if( pParent->iPKey<0 || (pKey->pFrom==pParent && db!=rls.db) ) return -1;
+  SINCE_9(if( guardsUnenforced(db) && !isGuardedKey(rls.db, pKey) ) return -1);
   for(i=0; i<pKey->nCol; i++){
     const char *zParent = parentColumnOf(pKey, pParent, i);
     if( sqlite3_stricmp(zParent, pParent->aCol[pParent->iPKey].zCnName)==0 ) return pKey->aCol[i].iFrom;
@@ -114,7 +115,7 @@ static void suspectOrphans(Vdbe *v, const VdbeOp *pOp, int isEmpty){
 /* OP_NewRowid, except that it skips the keys of suspected orphans. */
 static void codeNewKey(Parse *pParse, Table *pTab, int iCur, int regKey, int regAutoinc){
   Vdbe *v = pParse->pVdbe;
-  FKey *pKey = (pParse->db->flags & SQLITE_ForeignKeys) ? sqlite3FkReferences(pTab) : 0;
+  FKey *pKey = (pParse->db->flags & SQLITE_ForeignKeys) SINCE_9(|| guardsUnenforced(pParse->db)) ? sqlite3FkReferences(pTab) : 0;
   int regSuspect, regLeast, addrOnce, done;
   while( pKey && childColumnOf(pParse->db, pKey, pTab)<0 ) pKey = pKey->pNextTo;
   if( pKey==0 ){

@@ -31,6 +31,7 @@ static void codeViolation(Parse *pParse, FKey *pKey, int nIncr){
   char z[KEY_NAME_BYTES];
   StrAccum name;
   int i;
+  SINCE_9(if( guardsUnenforced(pParse->db) ) return);
   sqlite3StrAccumInit(&name, 0, z, sizeof(z), 0);
   sqlite3_str_appendf(&name, "%.*s (", KEY_NAME_BYTES, pKey->pFrom->zName);
   for(i=0; i<pKey->nCol && !name.accError; i++){
@@ -124,6 +125,7 @@ static int saveViolations(sqlite3 *db){
 
 static void restoreViolations(sqlite3 *db, int nSaved){
   Violations *p = db->pViolations;
+  SINCE_9(forgetUndoneChildren(db));
   if( p==0 ) return;
   assert( nSaved<=p->nUndo );
   for(p->nSaved=nSaved; p->nUndo>nSaved; ){

@@ -34,7 +34,8 @@
  *   8        One budget for everything that a request returns, and error messages are cut. String literals may
  *            name PRAGMA tables, `pragma_database_list` can be read, and a request's transaction accepts a
  *            `PRAGMA foreign_keys` that changes nothing.
- *   9        Not released yet.
+ *   9        Another build of SQLite. The first write to an empty database turns its foreign keys on. Restricted callers
+ *            adopt no orphans while keys are off either. VACUUM keeps rowids.
  * ```
  */
 export const FIRST_LEVEL = 0
@@ -55,7 +56,7 @@ export const NEWEST_LEVEL = 9
  * A replica reaches a level only by applying the entry that raises it, or by restoring a snapshot. Both record the
  * revision, so a build detects a mismatch before it applies any entry of a different revision.
  */
-export const REVISION = 24
+export const REVISION = 25
 
 /**
  * The revision of each feature level. Released levels must stay listed, because their releases reject a level unless it
@@ -122,6 +123,12 @@ export const RESULT_BUDGET_LEVEL = 8
 
 /** The feature level that allowed harmless uses of PRAGMAs and of their names, on which migration tools rely. */
 export const HARMLESS_PRAGMAS_LEVEL = 8
+
+/** The feature level from which new databases enforce foreign keys. */
+export const DEFAULT_KEYS_LEVEL = 9
+
+/** The feature level from which VACUUM keeps rowids. */
+export const KEPT_ROWIDS_LEVEL = 9
 
 /** Throws if this version does not support the feature level. The replica cannot continue then. */
 export function checkLevel(featureLevel: number): number {

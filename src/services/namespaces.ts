@@ -40,10 +40,11 @@ import {
   DEFAULT_NAMESPACE,
   DebrosError,
   isNamespace,
+  KEPT_ROWIDS_LEVEL,
   type Timing,
   waitWithin,
 } from '../base/index.ts'
-import { type CallLimits, limitsOf, principalIn } from '../cluster/index.ts'
+import { type CallLimits, type FeatureLevel, limitsOf, principalIn } from '../cluster/index.ts'
 import type { ClusterUsage } from './cluster-usage.ts'
 
 interface NamespacesComponents {
@@ -52,6 +53,7 @@ interface NamespacesComponents {
   readonly namespaceChanges: NamespaceChanges
   readonly usage: ClusterUsage
   readonly erase: (name: string, options: CallOptions) => Promise<Erased>
+  readonly featureLevel: Pick<FeatureLevel, 'require'>
   readonly authorizer: Authorizer
   readonly catchUp: Pick<CatchUp, 'applied'>
   readonly timing: Pick<Timing, 'sizesWaitMs'>
@@ -161,6 +163,8 @@ export class Namespaces {
     checkPermission(this.#components.authorizer, { principal: principalIn(options) }, 'all')
     checkNamespace(name)
     await this.#catchUp(options)
+    const what = 'erasing, whose VACUUM must keep rowids,'
+    await this.#components.featureLevel.require(KEPT_ROWIDS_LEVEL, limitsOf(options), what)
     return await this.#components.erase(name, options)
   }
 

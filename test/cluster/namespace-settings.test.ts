@@ -1,4 +1,4 @@
-/** `debros foreign-keys`, and the warnings that lead to it. */
+/** `debros foreign-keys`, and the findings that lead to it. */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
@@ -7,7 +7,7 @@ import { startCluster } from '../../src/testing/index.ts'
 import { debrosWith } from '../unit/cli/fake-io.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
 
-test('foreign-keys - tools warn, the command reports violations, and then every client cascades', {
+test('foreign-keys - doctor warns, the command reports violations, and then every client cascades', {
   tags: 'ci',
 }, async () => {
   await using cluster = await startCluster({ nodes: 1 })
@@ -27,9 +27,8 @@ test('foreign-keys - tools warn, the command reports violations, and then every 
     `CREATE TABLE albums (id INTEGER PRIMARY KEY);
     CREATE TABLE photos (id INTEGER PRIMARY KEY, album REFERENCES albums ON DELETE CASCADE);`,
   )
-  const warned = { code: 0, error: expect.stringContaining(command) }
-  expect(await debros('migrate', folder)).toMatchObject(warned)
-  expect(await debros('rules', 'check')).toMatchObject(warned)
+  expect(await debros('foreign-keys', 'off')).toMatchObject({ code: 0 })
+  expect(await debros('migrate', folder)).toMatchObject({ code: 0 })
   await database.query('INSERT INTO photos VALUES (1, 7)')
   await expect.poll(findings).toEqual([command, 'debros foreign-keys check --namespace app'])
 
@@ -41,7 +40,6 @@ test('foreign-keys - tools warn, the command reports violations, and then every 
   await database.query('INSERT INTO albums VALUES (7)')
   const done = await debros('foreign-keys', 'on', '--json')
   expect(JSON.parse(done.out)).toEqual({ namespace: 'app', enforced: true, violations: [] })
-  expect((await debros('rules', 'check')).error).toBe('')
   await expect.poll(findings).toEqual([])
   await database.query('PRAGMA foreign_keys = ON')
   await expect(database.query('PRAGMA foreign_keys = OFF')).rejects.toThrow('debros foreign-keys off')

@@ -63,7 +63,7 @@ test.each([
 })
 
 test('restore - a setting that was off stays off', async () => {
-  await query('one', 'PRAGMA debros_extended_errors = ON')
+  await query('one', 'PRAGMA debros_foreign_keys = OFF; PRAGMA debros_extended_errors = ON')
   expect(await restore('one', foreignFile())).toContain(ORPHANS)
   expect(await settings('one')).toEqual([0, 1])
 })

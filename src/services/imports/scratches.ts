@@ -34,14 +34,20 @@ export class Scratches {
     this.#sql = sql
   }
 
-  /** Waits for a free slot, then returns an empty scratch database, which is closed if the signal aborts. */
-  async lend(limits: CallLimits): Promise<LentScratch> {
+  /**
+   * Waits for a free slot, then returns an empty scratch database, which is closed if the signal aborts. It has the SQLite
+   * of `featureLevel`, by default the one in force.
+   */
+  async lend(limits: CallLimits, featureLevel?: number): Promise<LentScratch> {
     const giveBack = await this.#slots.take({ share: '', caller: '' }, limits)
     if (this.#isClosed) {
       giveBack(0)
       throw new DebrosError('NODE_STOPPED', 'the node is stopping', { retryable: true })
     }
-    const copy = createSqlScratch({ featureLevel: this.#sql.featureLevel, directory: this.#sql.directory })
+    const copy = createSqlScratch({
+      featureLevel: featureLevel ?? this.#sql.featureLevel,
+      directory: this.#sql.directory,
+    })
     this.#open.add(copy)
     const end = async (): Promise<void> => {
       limits.signal?.removeEventListener('abort', onAbort)

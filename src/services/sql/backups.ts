@@ -12,6 +12,7 @@ import {
   checkNamespace,
   DEFAULT_NAMESPACE,
   DebrosError,
+  NEWEST_LEVEL,
   paced,
 } from '../../base/index.ts'
 import { type Consensus, callAborted, limitsOf, type Router, untilResumed } from '../../cluster/index.ts'
@@ -139,7 +140,8 @@ export class Backups {
   ): Promise<Opened> {
     const { sql, scratches } = this.#components
     const { signal } = options
-    const { copy, end } = await scratches.lend(limitsOf(options))
+    // The copy is not replicated, so its VACUUM can keep rowids even before an upgrade is final.
+    const { copy, end } = await scratches.lend(limitsOf(options), options.vacuum ? NEWEST_LEVEL : undefined)
     try {
       const snapshot = await sql.snapshotDatabase(namespace)
       try {

@@ -48,6 +48,8 @@ export interface DraftSessionInit extends Pick<DraftInit, 'limits'> {
   readonly replay: RecordedTransaction
   /** See `SchemaKeys`. Drafts with the same key may use one connection, one after the other. */
   readonly schemaKey?: string | undefined
+  /** See `startsWithKeys`. The commit would conflict if it enforced foreign keys and its draft did not. */
+  readonly startsWithKeys?: boolean
   /** Limits for all recorded statements together. Parameters count towards the text size. */
   readonly sizes: SqlLimits & { readonly writtenBytesMax?: number }
 }
@@ -95,6 +97,7 @@ export class DraftSession {
     this.#file = warm ? warm.file : new OverlayFile(base, onGrowth)
     if (this.#warmKey) this.#file.restart(base, onGrowth)
     this.#session = warm ? warm.session : components.sessions.open(this.#file, replay.state)
+    this.#session.keysIfEmpty = init.startsWithKeys === true
     // In exclusive mode, SQLite never looks at the change counter again.
     if (this.#warmKey && !warm) this.#session.connection.run('PRAGMA locking_mode = normal')
     this.#noteSteps(replay.steps)

@@ -17,12 +17,13 @@ export function dryRun(
   { sessions, analyses: { featureLevel }, now }: DraftComponents,
   base: OverlayBase,
   commands: readonly DryRunCommand[],
+  startsWithKeys = false,
 ): SqlResult[] {
   using file = new LayeredFile(base)
   // A cache of its own, because the thread's is shared with real transactions.
   const analyses = Object.assign(new AnalysisCache(), { featureLevel, mayExplain: true })
   const database = new Database(
-    databaseComponents(() => sessions, { analyses, now }),
+    { ...databaseComponents(() => sessions, { analyses, now }), startsWithKeys },
     file,
   )
   let results: SqlResult[] = []

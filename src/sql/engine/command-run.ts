@@ -73,7 +73,8 @@ export class CommandRun {
   attempt(start: 'warm' | 'cold'): SqlResult[] | undefined {
     const { command, traits } = this.#init
     try {
-      const session = this.#database.open({ access: accessOf(command), foreignKeys: foreignKeysOf(command) })
+      const use = { access: accessOf(command), foreignKeys: foreignKeysOf(command), isCommand: true }
+      const session = this.#database.open(use)
       const isExact = start === 'cold' || !canEstimate(command, session)
       // Caches affect an exact count: the cached schema makes statements that compile other statements cheaper, and
       // virtual tables keep their own compiled statements.
@@ -135,7 +136,8 @@ export class CommandRun {
   }
 
   newSession(): SqliteSession {
-    return this.#database.openFresh(this.#init.command.timeMs, accessOf(this.#init.command))
+    const { command } = this.#init
+    return this.#database.openFresh(command.timeMs, { access: accessOf(command), isCommand: true })
   }
 
   run(

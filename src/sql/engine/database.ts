@@ -121,7 +121,7 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
    * throws, the database is in an unknown state, as with {@link apply}.
    */
   share(commands: readonly SqlCommand[]): SharedTransaction | undefined {
-    const session = this.open({ foreignKeys: foreignKeysOf(commands[0] ?? {}) })
+    const session = this.open({ foreignKeys: foreignKeysOf(commands[0] ?? {}), isCommand: true })
     // The file never shrinks during a shared transaction, so if it is within the size limit at the end, it was within
     // the limit after each command.
     const least = (limit: keyof SpaceLimits): number =>

@@ -8,6 +8,7 @@ import type { BlockFile } from '../pages/block-file.ts'
 import { isDiskFull } from '../pages/page-disk.ts'
 import type { ReaderVersions } from '../pages/versions.ts'
 import type { DatabaseComponents } from '../session/open-database.ts'
+import { startsWithKeys } from '../session/stored-settings.ts'
 import { Captures } from './captures.ts'
 import { Databases, type DatabasesInit } from './databases.ts'
 import { ResultHistory } from './result-history.ts'
@@ -69,7 +70,11 @@ export class SqlState {
     this.history = new ResultHistory(outcomeLimits)
     this.databases = new Databases({
       ...init,
-      componentsOf: (namespace) => ({ ...components, watch: () => this.captures.watchOf(namespace) }),
+      componentsOf: (namespace) => ({
+        ...components,
+        watch: () => this.captures.watchOf(namespace),
+        startsWithKeys: startsWithKeys(namespace),
+      }),
     })
   }
 

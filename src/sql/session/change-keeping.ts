@@ -1,4 +1,5 @@
 /** Handles captured changes while the statements of an entry run. */
+import { KEPT_ROWIDS_LEVEL } from '../../base/index.ts'
 import { EVENT } from '../changes/captured-changes.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
 import { type ChangedText, schemaChanges } from '../changes/watched-schema.ts'
@@ -44,7 +45,9 @@ export class ChangeKeeping {
     if (explain) return run()
     if (verb === 'vacuum') {
       const result = run()
-      if (session.watchesSchema) this.recorder.note(EVENT.reset, 'VACUUM may have changed rowids')
+      const keepsRowids = session.connection.featureLevel >= KEPT_ROWIDS_LEVEL
+      if (session.watchesSchema && !keepsRowids)
+        this.recorder.note(EVENT.reset, 'VACUUM may have changed rowids')
       return result
     }
     if (verb !== 'create' && verb !== 'drop' && verb !== 'alter') return run()

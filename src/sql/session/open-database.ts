@@ -22,6 +22,8 @@ export interface DatabaseComponents {
   readonly analyses: AnalysisCache
   /** Which changes to capture. */
   readonly watch: () => ChangeWatch | undefined
+  /** See `startsWithKeys`. @default false */
+  readonly startsWithKeys?: boolean | undefined
   /** Milliseconds since the epoch, as seen by reads. */
   readonly now: () => number
   /** The clock for timing statements. */
@@ -72,6 +74,8 @@ interface SessionUse {
   readonly access?: SessionAccess | undefined
   /** Whether to enforce foreign keys. @default as configured */
   readonly foreignKeys?: boolean | undefined
+  /** Whether it is for a command, whose first write may turn foreign keys on. An import brings its own setting. */
+  readonly isCommand?: boolean
 }
 
 export class OpenDatabase<File extends DatabaseFile> {
@@ -101,8 +105,8 @@ export class OpenDatabase<File extends DatabaseFile> {
     return this.#session
   }
 
-  open({ isNew = false, access = 'all', foreignKeys }: SessionUse = {}): SqliteSession {
-    const { openSessions, sessions } = this.components
+  open({ isNew = false, access = 'all', foreignKeys, isCommand = false }: SessionUse = {}): SqliteSession {
+    const { openSessions, sessions, startsWithKeys = false } = this.components
     if (this.#session === undefined) {
       openSessions.makeRoom()
       this.#session = sessions().open(this.file, this.#sticky, { isNew })
@@ -110,6 +114,7 @@ export class OpenDatabase<File extends DatabaseFile> {
     openSessions.used(this)
     this.#session.watch(this.components.watch())
     this.#session.admit(access)
+    this.#session.keysIfEmpty = isCommand && startsWithKeys
     this.#session.useForeignKeys(foreignKeys)
     return this.#session
   }
@@ -118,9 +123,9 @@ export class OpenDatabase<File extends DatabaseFile> {
    * Replaces the session with one in a new SQLite instance. Its memory usage does not depend on earlier commands, so
    * running out of memory is deterministic, and can be reported as an ordinary statement error.
    */
-  openFresh(timeMs: number, access?: SessionAccess): SqliteSession {
+  openFresh(timeMs: number, use?: SessionUse): SqliteSession {
     this.dropSession()
-    const session = this.open({ isNew: true, access })
+    const session = this.open({ ...use, isNew: true })
     session.vfs.begin(timeMs, 'write')
     session.connection.blameStatements()
     return session

@@ -110,6 +110,8 @@ export class SqliteSession {
   readonly guard: ExecutionGuard
   /** The {@link memoryBytes} of a new instance, most of which is an untouched stack. */
   readonly initialBytes: number
+  /** Whether an empty file's first write turns `debros_foreign_keys` on. Set this before {@link useForeignKeys}. */
+  keysIfEmpty = false
   #file: DatabaseFile
   #connection: Connection
   #watch: ChangeWatch | undefined
@@ -162,7 +164,10 @@ export class SqliteSession {
   }
 
   hasSetting(name: StoredSetting): boolean {
-    return this.#instance.api._debros_safe_drops !== undefined && hasStoredSetting(this.#file, name)
+    const { api } = this.#instance
+    if (name === 'debros_foreign_keys' && this.#file.size === 0)
+      return this.keysIfEmpty && api._debros_keys_if_empty !== undefined
+    return api._debros_safe_drops !== undefined && hasStoredSetting(this.#file, name)
   }
 
   /**
@@ -170,10 +175,16 @@ export class SqliteSession {
    * sqlite/libsql/safe-drops.c.
    */
   useForeignKeys(isOn: boolean | undefined, safeDrops = false): void {
-    const isStored = this.hasSetting('debros_foreign_keys')
     this.#connection.keepChildren(false)
-    this.#connection.enforceForeignKeys(isOn ?? (isStored || this.#options.foreignKeys))
-    this.#instance.api._debros_safe_drops?.(this.#connection.handle, Number(safeDrops || isStored))
+    this.#connection.enforceForeignKeys(isOn ?? this.foreignKeys)
+    this.#useStoredKeys(this.#connection, safeDrops)
+  }
+
+  #useStoredKeys({ handle }: Connection, safeDrops = false): void {
+    const { api } = this.#instance
+    const isStored = this.hasSetting('debros_foreign_keys')
+    api._debros_safe_drops?.(handle, Number(safeDrops || isStored))
+    api._debros_keys_if_empty?.(handle, Number(this.keysIfEmpty))
   }
 
   /** Tests whether the system lets the instance's memory grow to its maximum. The session cannot be used afterwards. */
@@ -241,6 +252,7 @@ export class SqliteSession {
     this.vfs.moveTo(file)
     this.#watch = undefined
     this.#access = 'all'
+    this.keysIfEmpty = false
     this.#ruleSet = undefined
     this.#connection = this.#connect(sticky)
   }
@@ -327,7 +339,7 @@ export class SqliteSession {
           sticky,
         }),
     )
-    this.#instance.api._debros_safe_drops?.(connection.handle, Number(this.hasSetting('debros_foreign_keys')))
+    this.#useStoredKeys(connection)
     this.#options.onConnect?.(connection)
     if (this.#watch !== undefined) this.#changes?.install(connection, this.#watch)
     this.#rows = isLimited ? this.#rowsOf(connection) : undefined

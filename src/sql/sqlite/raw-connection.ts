@@ -89,7 +89,7 @@ export class RawConnection {
   readonly instance: SqliteInstance
   /** The `sqlite3` pointer. */
   readonly handle: number
-  /** The feature level that was in force when it was opened. Connections are closed when level 8 is reached. */
+  /** The feature level that was in force when it was opened. Connections are closed when level 8 or 9 is reached. */
   readonly featureLevel: number
   isClosed = false
   /** Set after a WebAssembly trap. The instance must no longer be used. */

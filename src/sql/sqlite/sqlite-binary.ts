@@ -129,6 +129,8 @@ export interface SqliteApi {
    * feature level 6 on; see sqlite/libsql/safe-drops.c.
    */
   _debros_safe_drops?(db: Handle, isOn: number): void
+  /** From feature level 9 on; see sqlite/foreign-keys/new-databases.c. */
+  _debros_keys_if_empty?(db: Handle, isOn: number): void
   /** The next seven are in sqlite/row-security/row-security.c, from feature level 5 on. */
   _debros_restrict?(db: Handle): void
   _debros_add_rule?(table: Pointer, action: number, rule: Pointer): number

@@ -16,6 +16,7 @@ import type { Draft, DraftInit, DryRunner } from '../drafts/types.ts'
 import { SchemaKeys } from '../drafts/warm-sessions.ts'
 import type { Publication } from '../engine/publication.ts'
 import type { SqlLimits, SqlReadLimits } from '../limits.ts'
+import { startsWithKeys } from '../session/stored-settings.ts'
 import { type DraftConnection, DraftThread } from './draft-thread.ts'
 import { isUntrusted, WAIT_MS } from './read-shares.ts'
 import type { ReaderPool } from './reader-pool.ts'
@@ -185,7 +186,12 @@ export class DraftPool {
         try {
           if (draft.home?.thread === thread) return await work(draft.home.connection)
           this.#disconnect(draft)
-          const opening = { ...init, file: pin.file, schemaKey: pin.schemaKey }
+          const opening = {
+            ...init,
+            file: pin.file,
+            schemaKey: pin.schemaKey,
+            startsWithKeys: startsWithKeys(namespace),
+          }
           const connection = await thread.remote.open('open', opening)
           draft.home = { thread, connection, workedMs: 0 }
           return await work(connection)

@@ -53,7 +53,7 @@ export function draftCalls(binary: SqliteBinary, init: Extract<WorkerInit, { rol
         close: () => draft.close(),
         describe: (sql: string) => ({ found: draft.describe(sql), heldBytes: draft.heldBytes }),
         dryRun: (commands: readonly DryRunCommand[]) => ({
-          results: dryRun(components, view, commands),
+          results: dryRun(components, view, commands, opening.startsWithKeys),
           heldBytes: 0,
         }),
         run(args: Parameters<DraftSession['run']>) {

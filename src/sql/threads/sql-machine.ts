@@ -5,6 +5,7 @@ import {
   type ArgsOf,
   CallClient,
   type CallMessage,
+  DEFAULT_KEYS_LEVEL,
   DebrosError,
   FIRST_LEVEL,
   fromCallError,
@@ -30,7 +31,7 @@ import { resolveCacheBytes } from '../pages/cache-size.ts'
 import { type OpenPageFile, openPageFile, PageFile, staleBytesOf } from '../pages/page-disk.ts'
 import type { ScrubStep } from '../pages/scrub.ts'
 import type { StoredSetting } from '../portable/index.ts'
-import { hasStoredSetting } from '../session/stored-settings.ts'
+import { hasStoredSetting, startsWithKeys } from '../session/stored-settings.ts'
 import { BUILD_NAMES, sqliteCode } from '../shipped-sqlite.ts'
 import { SlowStatements } from '../slow-statements.ts'
 import type { SqlApplyItem, SqlBuild, SqlEntryItem, SqlResult, SqlStatement } from '../types.ts'
@@ -340,7 +341,10 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
 
   hasSetting(namespace: string, name: StoredSetting): boolean {
     const file = this.#readers?.published.file(namespace)
-    return file !== undefined && hasStoredSetting(file, name)
+    if (file?.size) return hasStoredSetting(file, name)
+    return (
+      name === 'debros_foreign_keys' && this.#featureLevel >= DEFAULT_KEYS_LEVEL && startsWithKeys(namespace)
+    )
   }
 
   get hasReaders(): boolean {

@@ -134,7 +134,7 @@ export interface SqlMachine extends Promised<SqlOperations> {
   draft(namespace: string, init: DraftInit): Promise<Draft & DryRunner>
   /** The size of a database without its free pages, after the last completed call. */
   usedBytes(namespace: string): number
-  /** Whether the setting is on in the newest version of the database. */
+  /** Whether the setting is on for the next write to the database. */
   hasSetting(namespace: string, name: StoredSetting): boolean
   /** The PRAGMAs that libSQL clients have left in effect, after the last completed call. */
   readonly pragmaMarks: { of(client: string | undefined): readonly { readonly setting: string }[] }

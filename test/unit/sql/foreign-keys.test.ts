@@ -240,6 +240,86 @@ describe.for([
     },
   )
 
+  describe('while keys are off', () => {
+    const startOff = (...args) => {
+      const db = start(...args)
+      db.execute('PRAGMA debros_foreign_keys = OFF')
+      return db
+    }
+    const children = (db) => db.rows('SELECT p + 0 FROM c ORDER BY 1').join()
+
+    test.for([
+      [ADOPT],
+      ["INSERT OR IGNORE INTO p VALUES (5, 0), ('2', 0)"],
+      ['REPLACE INTO p VALUES (2, 0)'],
+      ['UPDATE p SET id = 2'],
+      ['UPDATE p SET rowid = 2'],
+      ['INSERT INTO p VALUES (1, 1) ON CONFLICT DO UPDATE SET id = 2'],
+      ['INSERT INTO c (id, p) VALUES (3, 2)', ADOPT],
+    ])('cannot adopt it: %s', (statements) => {
+      const db = startOff()
+      const failure = db.failure(statements, { caller: { id: 'bob' }, transaction: true })
+      expect(failure).toMatchObject({ extendedCode: 787, message: expect.stringContaining('deleted parent') })
+      expect(db.rows('SELECT id FROM p').join()).toBe('1')
+    })
+
+    test('gets an automatic key above it, and above the children of a parent that was just deleted', () => {
+      const db = startOff()
+      expect(
+        run(db, INSERT, 'INSERT INTO c (id, p) VALUES (3, 3)', 'DELETE FROM p WHERE id = 3'),
+      ).not.toContain('error')
+      expect(run(db, INSERT)).not.toContain('error')
+      expect(db.rows('SELECT id FROM p ORDER BY id').join()).toBe('1,4')
+      expect(run(db, 'INSERT INTO p VALUES (3, 0)')).toContain('deleted parent')
+    })
+
+    test.for([
+      ['1,2', 'REPLACE INTO p VALUES (1, 5)'],
+      ['1,2', 'REPLACE INTO p VALUES (1, 0)'],
+      ['1,2', 'UPDATE p SET id = id', 'UPDATE p SET id = 7', 'UPDATE p SET id = 1'],
+      ['1,2', 'DELETE FROM p', 'INSERT INTO p VALUES (1, 0)'],
+      ['1,2,9', 'INSERT INTO c (id, p) VALUES (3, 9)'],
+      ['1,2,9', 'INSERT INTO c (id, p) VALUES (3, 9)', 'INSERT INTO p VALUES (9, 0)'],
+      ['2,9', 'UPDATE c SET p = 9', 'INSERT INTO p VALUES (9, 0)'],
+    ])('meets no action and no other check: %s after %s', ([left, ...statements]) => {
+      const db = startOff('ON DELETE CASCADE ON UPDATE RESTRICT')
+      expect(run(db, ...statements)).not.toContain('error')
+      expect(children(db)).toBe(left)
+    })
+
+    test('cannot adopt it after overwriting it and taking that back', () => {
+      const db = startOff()
+      const overwrite = 'REPLACE INTO c (id, p) VALUES (2, 2)'
+      db.execute("UPDATE debros_rules SET allow = '1' WHERE on_table = 'c' AND action <> 'read'")
+      const steps = ['BEGIN', 'SAVEPOINT s', overwrite, 'ROLLBACK TO s', ADOPT, 'COMMIT']
+      const { results } = db.batch(steps, { caller: { id: 'bob' } })
+      expect(results[4]).toMatchObject({ code: 'SQLITE_CONSTRAINT', details: { extendedCode: 787 } })
+    })
+
+    test('is not troubled by a key without a parent table, or without a unique index', () => {
+      const db = startOff()
+      db.execute('CREATE TABLE d (x REFERENCES missing, y REFERENCES p (a))', allow('d', 'x = y'))
+      const writes = [
+        'INSERT INTO d VALUES (1, 1)',
+        INSERT,
+        'UPDATE p SET a = 1',
+        'UPDATE d SET x = 2, y = 2',
+      ]
+      expect(run(db, ...writes, 'DELETE FROM p', 'DELETE FROM d')).not.toContain('error')
+    })
+
+    test('gets the keys of SQLite if no rule reads them, and at level 8', () => {
+      const old = new TestEngine({}, { binary: compileByLevel() })
+      old.engine.useFeatureLevel(8)
+      const access = [allow('p'), allow('c', 'p IN (SELECT id FROM p)')]
+      old.execute(PARENT, INSERT, 'CREATE TABLE c (p REFERENCES p); INSERT INTO c VALUES (2)', ...access)
+      for (const db of [startOff('', allow('c')), old]) {
+        expect(run(db, INSERT)).not.toContain('error')
+        expect(db.rows('SELECT id FROM p ORDER BY id').join()).toBe('1,2')
+      }
+    })
+  })
+
   test('pays nothing for a key that no rule reads', () => {
     expect(run(start('', allow('c')), ADOPT)).not.toContain('error')
   })

@@ -66,6 +66,7 @@ it.each([
   ['rules-4', '50f145cc257272f1ce43c9d8bcd8a58deb930681b4326db6de0ce2436597c1ac'],
   ['rules-5', '9dba1520c857c67fac9e75e6afe157c5adb9aabbf1ebd9d0581676be7f95b8ba'],
   ['rules-6', 'b1ef59a73e0696a28decf3833b917d1cf9e9723beb7a176b634551cd20b54a65'],
+  ['rules-7', '62e4b6a499c6204dee6a610ca58ed61f267593cb2a4a244c63119ec4b7689983'],
 ] as const)('the build %s - is frozen, so a change needs a new feature level', (name, sha256) => {
   expect(
     createHash('sha256')

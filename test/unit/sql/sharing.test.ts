@@ -33,6 +33,7 @@ class WatchedBinary implements SqliteBinary {
 }
 
 const SET_UP = [
+  'PRAGMA debros_foreign_keys = OFF', // so that the engine's setting decides
   'CREATE TABLE t (id INTEGER PRIMARY KEY, u UNIQUE, r DEFAULT (random()), filling)',
   'CREATE TABLE child (parent REFERENCES t (id) DEFERRABLE INITIALLY DEFERRED)',
 ]

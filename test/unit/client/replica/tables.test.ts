@@ -315,7 +315,7 @@ describe('foreign-key actions', () => {
   const ALL = 'SELECT * FROM lists UNION ALL SELECT id, list FROM items ORDER BY 1'
 
   test.each([true, false])('are as in the cluster, with enforcement %s', async (foreignKeys) => {
-    const source = startSource(LISTS, { foreignKeys })
+    const source = startSource(['PRAGMA debros_foreign_keys = OFF', ...LISTS], { foreignKeys })
     const replica = await synced(source, { tables: named('lists', 'items') })
     source.apply("UPDATE lists SET parent = 'e' WHERE id = 'a'") // arrives as a delete and an insert
     await replica.sync()
