@@ -14,7 +14,6 @@ import { type MigrateOptions, migrateDatabase } from '../migrate/migrator.ts'
 import { MigrationReport } from '../migrate/report.ts'
 import { visible } from '../terminal/display.ts'
 import { describeProgress, formatBytes } from '../terminal/progress.ts'
-import { warnOfUnenforcedKeys } from '../unenforced-keys.ts'
 import { nativeWarnings } from './code/native-modules.ts'
 import type { DeployClient, DeployTarget } from './deploy-client.ts'
 import { type AppPackage, codeOf, packageOf } from './package.ts'
@@ -129,7 +128,6 @@ export async function migrate(
   try {
     const isDone = await migrateDatabase(client.services(), files, { ...options, strict }, report)
     report.end(isDone ? 'done' : 'stopped')
-    if (isDone) await warnOfUnenforcedKeys(client, io)
     return isDone
   } finally {
     await client
