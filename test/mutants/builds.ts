@@ -25,6 +25,13 @@ export const BUILDS: readonly Bug[] = [
         caughtBy: [SWITCHED],
       },
       {
+        what: 'level 9 keeps the SQLite that lets restricted callers adopt orphans, and renumbers rowids',
+        edits: [edit('src/sql/shipped-sqlite.ts', "return 'rules-9'", "return 'rules-7'")],
+        caughtBy: [
+          unit('unit/sql/new-databases', 'keys are enforced within the first request, and from then on'),
+        ],
+      },
+      {
         what: 'old data is raised while a member that may not support the level is down',
         edits: [
           edit(

@@ -36,13 +36,7 @@ export const DRAFTS: readonly Bug[] = [
       },
       {
         what: 'a draft that moves to another thread opens the newest version there',
-        edits: [
-          edit(
-            POOL,
-            '...init, file: pin.file',
-            '...init, file: pinOf(this.#readers, this.#keys, namespace).file',
-          ),
-        ],
+        edits: [edit(POOL, 'file: pin.file', 'file: pinOf(this.#readers, this.#keys, namespace).file')],
         caughtBy: [unit(TESTS, 'lets drafts continue in another thread while a statement blocks theirs')],
       },
     ],

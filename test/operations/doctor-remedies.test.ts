@@ -76,6 +76,7 @@ test('remedies - for foreign keys, rules and grants', async () => {
     await client.logins().verify({ wallet, nonce, signature: sign(nonce) }, options)
   }
 
+  await exec('keys', 'PRAGMA debros_foreign_keys = OFF')
   await exec('keys', 'CREATE TABLE a (id INTEGER PRIMARY KEY)', 'CREATE TABLE b (a REFERENCES a)')
   await exec('keys', 'INSERT INTO b VALUES (7)')
   await followRemedy('debros foreign-keys check --namespace …', {

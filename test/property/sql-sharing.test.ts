@@ -18,6 +18,7 @@ import { stockFile } from '../stock-sqlite.ts'
 import { binary, digestOf, restoreInto, snapshotOf, stmt, tag } from '../unit/sql/support.ts'
 
 const SCHEMA = [
+  'PRAGMA debros_foreign_keys = OFF', // so that the place decides
   'CREATE TABLE t (id INTEGER PRIMARY KEY, u UNIQUE, v, at DEFAULT CURRENT_TIMESTAMP, r DEFAULT (random()))',
   'CREATE INDEX tv ON t (v)',
   'CREATE TABLE a (id INTEGER PRIMARY KEY AUTOINCREMENT, n INTEGER NOT NULL CHECK (n <> 7)) STRICT',
