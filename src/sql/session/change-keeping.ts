@@ -1,5 +1,5 @@
 /** Handles captured changes while the statements of an entry run. */
-import { KEPT_ROWIDS_LEVEL } from '../../base/index.ts'
+import { KEPT_ROWIDS_LEVEL, REPORTED_CONVERSIONS_LEVEL } from '../../base/index.ts'
 import { EVENT } from '../changes/captured-changes.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
 import { type ChangedText, schemaChanges } from '../changes/watched-schema.ts'
@@ -72,8 +72,11 @@ export class ChangeKeeping {
   /** Runs the rebuild of a table, inside {@link around}. `run` returns whether any row has changed. */
   rebuilding(run: () => boolean): void {
     this.#session.beforeSchema('drop') // copying the rows must not emit change events
-    if (run() && this.#session.watchesSchema)
-      this.recorder.note(EVENT.reset, 'ALTER COLUMN has converted stored values')
+    if (!run()) return
+    const reason = 'ALTER COLUMN has converted stored values'
+    if (this.#session.connection.featureLevel >= REPORTED_CONVERSIONS_LEVEL)
+      this.recorder.note(EVENT.json, JSON.stringify({ error: `${reason}: read the tables anew` }))
+    if (this.#session.watchesSchema) this.recorder.note(EVENT.reset, reason)
   }
 
   #noteSchema({ sql, verb }: Pick<SqlSegment, 'sql' | 'verb'>, tables: readonly ChangedText[]): void {

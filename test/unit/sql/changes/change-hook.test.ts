@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { KEPT } from '../../../../src/base/index.ts'
 import { rowEvents } from '../../../../src/sql/index.ts'
-import { error, NAMESPACE, type Statement, TestEngine } from '../support.ts'
+import { error, NAMESPACE, type Statement, TestEngine, TIME_MS } from '../support.ts'
 
 const SETTINGS = { serviceId: '', rowIdsOnly: false, tableFilter: '' }
 
@@ -99,6 +99,21 @@ describe('changed rows', () => {
     const engine = capturing(['CREATE TABLE t (x)', 'INSERT INTO t VALUES (1), (2)'])
     engine.execute('DELETE FROM t')
     expect(sent(engine)).toEqual(['DELETE t 1', 'DELETE t 2'])
+  })
+
+  it('are not reset by VACUUM, and give way to an error if ALTER COLUMN converts them', () => {
+    const engine = capturing(['CREATE TABLE t (x TEXT)', 'INSERT INTO t VALUES (1)'])
+    engine.engine.followRows(NAMESPACE, 1, TIME_MS)
+    engine.execute('VACUUM')
+    expect(engine.engine.rowHistory(NAMESPACE, 1, { entriesMax: 9, bytesMax: 1e9 }).entries).toEqual([])
+    engine.execute('ALTER TABLE t ALTER COLUMN x TO x TEXT NOT NULL')
+    engine.execute('BEGIN', 'ALTER TABLE t ALTER COLUMN x TO x INTEGER', 'ROLLBACK')
+    expect(sent(engine)).toEqual([])
+    engine.execute('ALTER TABLE t ALTER COLUMN x TO x INTEGER')
+    const [{ events }] = engine.engine.changes(0, { bytesMax: 1e9, messagesMax: 1e9 }).messages
+    expect(JSON.parse(Buffer.from(events).toString())).toEqual([
+      { error: expect.stringContaining('converted') },
+    ])
   })
 
   it('are those of tables, not of virtual ones and what is behind them', () => {
