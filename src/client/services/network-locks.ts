@@ -3,17 +3,17 @@
  * the queue until it is released.
  */
 import { hasKey, LOCK_TTL_MS, LockQueue } from '../../api/index.ts'
-import { assert, DebrosError, randomRequestId, timerMs } from '../../base/index.ts'
+import { assert, DebrosError, hasErrorCode, randomRequestId, timerMs } from '../../base/index.ts'
 import type { KvEntry } from '../../kv/index.ts'
 import { RemoteStorage } from './network-storage.ts'
 import type { NetworkCallOptions, ServiceContext } from './service-call.ts'
 
-export interface NetworkLockOptions extends Pick<NetworkCallOptions, 'signal' | 'namespace'> {
+export interface NetworkLockOptions extends NetworkCallOptions {
   /** How long the lock stays held after its holder disappears. At least 1,000. @default 15_000 */
   readonly ttlMs?: number | undefined
   /**
    * How long to wait for the lock. 0: acquire it only if it is free. If the cluster does not respond, the client
-   * retries for at least 5 seconds. @default no limit
+   * retries for at least 5 seconds. @default `timeoutMs`, or else no limit
    */
   readonly waitMs?: number | undefined
 }
@@ -36,7 +36,10 @@ export interface NetworkLock extends AsyncDisposable {
 export interface NetworkLocks {
   /** Rejects with `LOCK_TAKEN` after `waitMs`, and with `LOCK_QUEUE_FULL` if too many callers wait. */
   acquire(name: string, options?: NetworkLockOptions): Promise<NetworkLock>
-  /** Runs `task` while holding the lock, then releases it. */
+  /**
+   * Runs `task` while holding the lock, then releases it. Rejects with `LOCK_LOST` if the lock did not last until the
+   * task returned.
+   */
   hold<T>(name: string, task: (lock: NetworkLock) => Promise<T>, options?: NetworkLockOptions): Promise<T>
 }
 
@@ -76,14 +79,19 @@ export class StreamLocks implements NetworkLocks {
     // Use try/finally, because Safari supports neither `await using` nor `Symbol.asyncDispose`.
     const lock = await this.acquire(name, options)
     try {
-      return await task(lock)
+      const result = await task(lock)
+      // After a pause of the process, the time can be up before the signal is aborted.
+      const { aborted, reason } = lock.signal
+      if (aborted ? !hasErrorCode(reason, 'LOCK_LOST') : lock.leftMs > 0) return result
+      const message = `the lock "${name}" was lost before its task ended, so another holder may have run meanwhile; check the task's effects, and stop it when \`signal\` aborts`
+      throw new DebrosError('LOCK_LOST', message, { outcome: 'unknown', cause: reason })
     } finally {
       await lock.release()
     }
   }
 
   async acquire(name: string, options: NetworkLockOptions = {}): Promise<NetworkLock> {
-    const { signal, ttlMs = LOCK_TTL_MS.default, waitMs = Number.POSITIVE_INFINITY } = options
+    const { signal, ttlMs = LOCK_TTL_MS.default, waitMs = options.timeoutMs ?? Infinity } = options
     if (name === '') throw new DebrosError('REQUEST_INVALID', 'a lock needs a name')
     if (!Number.isInteger(ttlMs) || ttlMs < LOCK_TTL_MS.min) {
       throw new DebrosError(

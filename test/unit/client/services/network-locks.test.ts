@@ -85,3 +85,28 @@ test.each([
     expect(triedMs[0]).toBe(expectedMs)
   },
 )
+
+test.each([
+  ['is still held', () => {}, 'done'],
+  ['was released by the task', (lock) => lock.release(), 'done'],
+  ['was not renewed', () => vi.advanceTimersByTimeAsync(3_000), 'LOCK_LOST unknown'],
+  [
+    'has expired during a pause',
+    () => vi.spyOn(performance, 'now').mockReturnValue(1e12),
+    'LOCK_LOST unknown',
+  ],
+])('locks - hold tells whether the task was protected: the lock %s', async (_, meanwhile, expected) => {
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.restoreAllMocks().useRealTimers())
+  const storage = { put: async () => APPLIED, batch: () => new Promise(() => {}), delete: async () => true }
+  const ticket = new Ticket({ storage, keeper: storage, queue, ttlMs: 3_000 }, new Set())
+  await ticket.take(undefined)
+  const locks = Object.assign(new StreamLocks({} as ServiceContext, new Set()), {
+    acquire: async () => ticket,
+  })
+  const held = locks.hold('a', async (lock) => {
+    await meanwhile(lock)
+    return 'done'
+  })
+  expect(await held.catch(({ code, outcome }) => `${code} ${outcome}`)).toBe(expected)
+})
