@@ -4,8 +4,9 @@
  */
 
 import type * as api from './api/index.ts'
-import type { DebrosNode } from './api/index.ts'
-import { Counters, silentLogger } from './base/index.ts'
+import { checkOptions, type DebrosNode, type Known, known } from './api/index.ts'
+import { Counters, silentLogger, type TimingOption } from './base/index.ts'
+import { defaultOptions, type OptionsOf } from './node/config/index.ts'
 import { type CreateServer, createNode as createBareNode, DefaultUsers, type NodeInit } from './node/index.ts'
 import { createConsole } from './server/console/index.ts'
 import { createNodeGateway, type GatewayInit } from './server/gateway/index.ts'
@@ -60,11 +61,31 @@ export interface NodeOptions
   readonly gateway?: GatewayOptions
 }
 
+/** Besides those that settings fill. */
+const NODE_OPTIONS: Known<Exclude<keyof (NodeInit & TimingOption), keyof OptionsOf<'node'>> | 'http'> = known(
+  `http gateway gatewayNamespace localGateway servers ioWorkers hosting firstNodeId raftAddress raftAdvertise joinAddresses discoverAddresses socksProxy clusterSecret rereadClusterSecret onClusterSecret keepClusterSecret certificate version autoBackup autoRestore changeCapture authorizer loginProviders joinCredentials maintenance counters logger linkFilter timing`,
+)
+const HTTP_OPTIONS: Known<keyof HttpOptions> = known(
+  'host port advertise allowOrigin tls limits threads build',
+)
+const GATEWAY_OPTIONS: Known<keyof GatewayOptions> = known(
+  'host port advertise tls limits threads build namespace requireAuth allowedOrigins apiKeys trustedProxies requestLog publicDir wsFormat socksProxy resolveName console',
+)
+
+function checkNodeOptions(options: NodeOptions): void {
+  const code = 'NODE_INIT_INVALID'
+  const settings = known(Object.keys(defaultOptions('node')).join(' '))
+  checkOptions(options, new Map([...settings, ...NODE_OPTIONS]), 'createNode()', { code })
+  checkOptions(options.http, HTTP_OPTIONS, "createNode()'s http", { code })
+  checkOptions(options.gateway, GATEWAY_OPTIONS, "createNode()'s gateway", { code })
+}
+
 /** Starts a node. {@link NodeInit} lists its options. */
-export function createNode(
+export async function createNode(
   options: NodeOptions,
   call: { readonly signal?: AbortSignal } = {},
 ): Promise<DebrosNode> {
+  checkNodeOptions(options)
   const { http, gateway, ...init } = options
   const { authorizer, logger = silentLogger, counters = new Counters() } = init
   const ioWorkers = openIoWorkers()
@@ -94,7 +115,7 @@ export function createNode(
       return createNodeGateway(node, { ...components, workers }, { host, port, console, threads, ...rest })
     }
   }
-  return createBareNode(
+  return await createBareNode(
     {
       ...init,
       counters,
@@ -143,6 +164,7 @@ export {
   type SqlTransaction,
   type StatementInput,
   type StatementParameters,
+  StatementsError,
   type StorageService,
   sql,
   type TableRow,

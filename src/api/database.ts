@@ -41,7 +41,7 @@ export interface RowSecurityOptions {
    * Apply row-level security (`debros_rules`) as this caller. The request may contain only SELECT, INSERT, UPDATE and
    * DELETE. @default unrestricted
    */
-  readonly caller?: RowCaller | undefined
+  readonly caller?: RowCaller
 }
 
 export interface WriteOptions extends CallOptions, RequestOptions, ExecutionOptions {
@@ -260,7 +260,7 @@ export interface DatabaseService extends DatabaseFeeds, FileService<ReadOptions 
   admit(kind: 'read' | 'write'): void
   /** @internal For servers: whether a reader thread is running. The first read starts one, which is costly. */
   readonly hasReaders: boolean
-  /** Runs writes. A failed statement yields a result of kind `error`, whereas {@link NodeDatabase.transaction} rejects. */
+  /** Runs writes. A failed statement yields a result of kind `error`, or for applications a `StatementsError`. */
   execute(
     statements: readonly StatementInput[],
     options?: WriteOptions & MessageOptions & CountOptions & RowSecurityOptions,

@@ -100,8 +100,8 @@ export interface DebrosNode extends NodeServices, AsyncDisposable {
 
 /**
  * The database of an embedded node. If a statement fails, `transaction` and single-statement `query` reject with
- * `SQL_FAILED`, and nothing has changed unless the error's `outcome` is `unknown`. The other methods that take a list
- * of statements resolve instead, as in rqlite, so check for results of kind `error`.
+ * `SQL_FAILED`, and nothing has changed unless the error's `outcome` is `unknown`. `execute` and `request` reject
+ * with a `StatementsError`, which has all results.
  */
 export interface NodeDatabase extends DatabaseService {
   /** Runs one read or write. Several statements in one string run atomically and return the last result. */
@@ -113,7 +113,7 @@ export interface NodeDatabase extends DatabaseService {
   /** Runs a list of reads, like rqlite's `/db/query`. Writes are not allowed. The call resolves even if statements fail. */
   query(
     statements: readonly StatementInput[],
-    options?: ReadOptions & CountOptions,
+    options?: ReadOptions & CountOptions & RowSecurityOptions,
   ): Promise<DatabaseResponse>
   /** Streams the rows of a read of any size: see {@link DatabaseService.parts}. */
   rows<Row = RowValues>(

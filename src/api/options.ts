@@ -7,7 +7,7 @@ export interface CallOptions {
   readonly timeoutMs?: number
   /** @default 'default' */
   readonly namespace?: string
-  /** The user who makes the call. Checked by the leader if this node forwards the request. @default none */
+  /** The user who makes the call. @default none */
   readonly credentials?: Credentials
   /**
    * The caller, for servers that act on behalf of others. @default the user of `credentials`, or the node itself if

@@ -138,6 +138,7 @@ function nativeOf(input: StatementInput): SqlStatement {
     const hint = Array.isArray(input) ? ' (for several statements, there is `transaction`)' : ''
     throw invalid(`a statement is text, or an object with the text in \`sql\`, not ${nameOf(input)}${hint}`)
   }
+  if ('caller' in input) throw invalid('`caller` is an option of the call, not of one statement')
   const { sql, positional = [], named = {} } = input
   // Reject a mix of hand-written placeholders and interpolated values. The `sql` tag cannot check this itself, because
   // the caller may supply the missing parameters afterwards, as in `{ ...statement, named }`.

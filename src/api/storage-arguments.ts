@@ -1,6 +1,7 @@
 /** Keys, values and operations as programs write them, which both the client and an embedded node accept. */
-import { DebrosError, warnOfUnknown } from '../base/index.ts'
+import { DebrosError } from '../base/index.ts'
 import type { KvExpectation, KvOperation } from '../kv/operations/index.ts'
+import { checkOptions, known } from './known-options.ts'
 
 /** Bytes, or a string that is stored as UTF-8. */
 export type NetworkBytes = Uint8Array | string
@@ -41,11 +42,21 @@ export type NetworkOperation =
   /** An operation in the form that an embedded node accepts. */
   | KvOperation
 
-const FIELDS = 'put delete swap increment touch value expected by revision ttlMs'.split(' ')
+/** By operation, because a `put` with `expected` would otherwise write without a condition. */
+const FIELDS = Object.entries({
+  put: known('put value ttlMs'),
+  delete: known('delete'),
+  increment: known('increment by ttlMs'),
+  touch: known('touch revision! ttlMs'),
+  swap: known('swap expected value ttlMs'),
+})
 
 export function operationOf(operation: NetworkOperation): KvOperation {
   if ('kind' in operation) return operation
-  warnOfUnknown(operation, FIELDS, 'batch()')
+  const [name, fields] = FIELDS.find(([name]) => name in operation) ?? []
+  if (fields === undefined)
+    throw new DebrosError('REQUEST_INVALID', 'an operation has put, delete, increment, touch or swap')
+  checkOptions(operation, fields, `the operation ${name}`)
   if ('put' in operation) {
     const { put, value, ttlMs } = operation
     return { kind: 'put', key: asBytes(put), value: asBytes(value), ttlMs }

@@ -47,6 +47,7 @@ export {
   type RowFilter,
   type RowValues,
   type SqlTransaction,
+  StatementsError,
   sql,
   type TableRow,
   type TopicEvent,

@@ -1,70 +1,91 @@
-/** The options that the client's methods take, because in JavaScript nothing else notices a misspelled one. */
-import { warnOfUnknown } from '../base/index.ts'
+/** The options of the client's own interfaces. See `src/api/known-options.ts`. */
+import {
+  _,
+  API_KEY_OPTIONS,
+  CALL,
+  CALL_OPTIONS,
+  FOLLOW_OPTIONS,
+  INTERACTIVE_OPTIONS,
+  KEY_READ_OPTIONS,
+  known,
+  type NetworkInfo,
+  type OptionsTable,
+  PAGE_OPTIONS,
+  PARAMETERS,
+  type PeerService,
+  PUBSUB_OPTIONS,
+  PUT_OPTIONS,
+  ROW_FILTER,
+  STORAGE_OPTIONS,
+  WRITE_OPTIONS,
+} from '../api/index.ts'
+import type { NetworkKeys } from './services/network-auth.ts'
+import type { NetworkDatabase } from './services/network-database.ts'
+import type { NetworkLocks } from './services/network-locks.ts'
+import type { NetworkPubSub } from './services/network-pubsub.ts'
+import type { NetworkStorage } from './services/network-storage.ts'
 
-/** By method: the position of its options, and their names besides those of every call. */
-type Methods = Readonly<Record<string, readonly [at: number, names?: string]>>
+const QUERY = `${CALL} requestId level executionTimeoutMs caller!`
+const QUERY_OPTIONS = known(QUERY)
+const STATEMENT = [_, PARAMETERS, QUERY_OPTIONS] as const
+const [INTERACTIVE, LIST] = [
+  [_, INTERACTIVE_OPTIONS],
+  [_, known(`${QUERY} messages`)],
+]
 
-/** Gateways pass their caller's `principal` and `credentials` on. */
-const CALL = 'signal timeoutMs namespace principal credentials'
-const PAGE = 'level prefix limit cursor keysOnly'
-const QUERY = 'requestId level executionTimeoutMs caller'
-const PUBLISH = 'requestId mustBeKept'
+export const CLIENT_DATABASE = {
+  query: STATEMENT,
+  rows: { stream: STATEMENT },
+  parts: { stream: STATEMENT },
+  transaction: ([first]) => (typeof first === 'function' ? INTERACTIVE : LIST),
+  changes: [ROW_FILTER, FOLLOW_OPTIONS],
+  live: [_, PARAMETERS, known(`${CALL} from`)],
+  file: [_, QUERY_OPTIONS],
+  createTable: [_, WRITE_OPTIONS],
+  dropTable: [_, WRITE_OPTIONS],
+  getSchema: [QUERY_OPTIONS],
+} as const satisfies OptionsTable<NetworkDatabase>
 
-export const CONFIG_OPTIONS: readonly string[] =
-  'appName namespace url bootstrapPeers apiKey accessToken getAccessToken credentials timeoutMs waitsForLeader onStatus timing'.split(
-    ' ',
-  )
+export const CLIENT_STORAGE = {
+  ...STORAGE_OPTIONS,
+  entry: [_, KEY_READ_OPTIONS],
+  increment: [_, _, PUT_OPTIONS],
+  list: [_, _, KEY_READ_OPTIONS],
+  page: [PAGE_OPTIONS],
+  pages: { stream: [PAGE_OPTIONS] },
+  entries: { stream: [PAGE_OPTIONS] },
+  compareAndSwap: [_, _, _, WRITE_OPTIONS],
+} as const satisfies OptionsTable<NetworkStorage>
 
-export const STORAGE_OPTIONS: Methods = {
-  get: [1, 'level'],
-  entry: [1, 'level'],
-  exists: [1, 'level'],
-  put: [2, 'requestId ttlMs'],
-  increment: [2, 'requestId ttlMs'],
-  changed: [2],
-  watch: [1, 'from state'],
-  delete: [1, 'requestId'],
-  page: [0, PAGE],
-  compareAndSwap: [3, 'requestId'],
-  batch: [1, 'requestId'],
-}
+const SUBSCRIBE_OPTIONS = known(`${CALL} from member presence onEvent onError`)
 
-export const DATABASE_OPTIONS: Methods = {
-  query: [2, QUERY],
-  rows: [2, QUERY],
-  parts: [2, QUERY],
-  transaction: [1, `${QUERY} messages readOnly attemptsMax`],
-  changes: [1, 'from state'],
-  live: [2, 'from'],
-  file: [1, QUERY],
-}
+export const CLIENT_PUBSUB = {
+  ...PUBSUB_OPTIONS,
+  subscribe: ([, second]) =>
+    second && typeof second === 'object' ? [_, SUBSCRIBE_OPTIONS] : [_, _, SUBSCRIBE_OPTIONS],
+  unsubscribe: () => [_, CALL_OPTIONS],
+  listTopics: PUBSUB_OPTIONS.topics,
+} as const satisfies OptionsTable<NetworkPubSub>
 
-export const PUBSUB_OPTIONS: Methods = {
-  publish: [2, PUBLISH],
-  publishWithReceipt: [2, PUBLISH],
-  subscribe: [2, 'from member presence onEvent onError'],
-  keep: [1, 'count ageMs bytes'],
-  history: [1, 'before limit'],
-}
+export const CLIENT_KEYS = {
+  ...API_KEY_OPTIONS,
+  whoAmI: [CALL_OPTIONS],
+} as const satisfies OptionsTable<NetworkKeys>
 
-export const KEY_OPTIONS: Methods = { issue: [0, 'name rights patterns lifetimeMs'] }
+const LOCK_OPTIONS = known(`${CALL} ttlMs waitMs`)
 
-export const LOCK_OPTIONS: Methods = { acquire: [1, 'ttlMs waitMs'] }
+export const CLIENT_LOCKS = {
+  acquire: [_, LOCK_OPTIONS],
+  hold: [_, _, LOCK_OPTIONS],
+} as const satisfies OptionsTable<NetworkLocks>
 
-/** Makes these methods warn of unknown options. The service's other methods pass their options to these. */
-export function checkingOptions<Service extends object>(service: Service, methods: Methods): Service {
-  for (const [name, [at, names = '']] of Object.entries(methods)) {
-    const [method, known] = [
-      Reflect.get(service, name) as (...args: unknown[]) => unknown,
-      `${names} ${CALL}`.split(' '),
-    ]
-    const what = `${name}()`
-    Reflect.set(service, name, (...args: unknown[]) => {
-      // Without a handler, `subscribe` takes its options second.
-      const options = args[at] ?? (name === 'subscribe' ? args[1] : undefined)
-      if (typeof options === 'object' && options !== null) warnOfUnknown(options, known, what)
-      return method.apply(service, args)
-    })
-  }
-  return service
-}
+export const CLIENT_NETWORK = {
+  getPeers: [CALL_OPTIONS],
+  getStatus: [CALL_OPTIONS],
+  getCheckups: [CALL_OPTIONS],
+  connect: [_, CALL_OPTIONS],
+  connectToPeer: [_, CALL_OPTIONS],
+  disconnect: [_, CALL_OPTIONS],
+  disconnectFromPeer: [_, CALL_OPTIONS],
+  useNode: [_, CALL_OPTIONS],
+} as const satisfies OptionsTable<NetworkInfo & PeerService>

@@ -1,18 +1,32 @@
 /** The client library: SQL, keys and values, and the state of the cluster, over one connection to any node. */
 
 import { platform } from '#platform'
-import type {
-  AppService,
-  BatchService,
-  ClusterSide,
-  DatabaseService,
-  Login,
-  LoginService,
-  NamespaceService,
-  NetworkInfo,
-  NodeServices,
-  PubSubService,
-  StorageService,
+import {
+  _,
+  APP_OPTIONS,
+  type AppService,
+  BATCH_OPTIONS,
+  type BatchService,
+  CALL_OPTIONS,
+  type ClusterSide,
+  checkingOptions,
+  checkOptions,
+  DATABASE_OPTIONS,
+  type DatabaseService,
+  type Known,
+  known,
+  LOGIN_OPTIONS,
+  type Login,
+  type LoginService,
+  NAMESPACE_OPTIONS,
+  type NamespaceService,
+  type NetworkInfo,
+  type NodeServices,
+  type OptionsTable,
+  type PubSubService,
+  rejectingFailures,
+  STORAGE_OPTIONS,
+  type StorageService,
 } from '../api/index.ts'
 import {
   countdown,
@@ -21,7 +35,6 @@ import {
   TIMER_MS_MAX,
   type TimingOption,
   waitWithin,
-  warnOfUnknown,
 } from '../base/index.ts'
 import { visitedNamespace } from '../sql/portable/index.ts'
 import {
@@ -38,13 +51,12 @@ import {
   resolveClientConfig,
 } from './config.ts'
 import {
-  CONFIG_OPTIONS,
-  checkingOptions,
-  DATABASE_OPTIONS,
-  KEY_OPTIONS,
-  LOCK_OPTIONS,
-  PUBSUB_OPTIONS,
-  STORAGE_OPTIONS,
+  CLIENT_DATABASE,
+  CLIENT_KEYS,
+  CLIENT_LOCKS,
+  CLIENT_NETWORK,
+  CLIENT_PUBSUB,
+  CLIENT_STORAGE,
 } from './known-options.ts'
 import { ClusterLink } from './link/cluster-link.ts'
 import { createDialer } from './link/dialer.ts'
@@ -130,8 +142,8 @@ export interface NetworkClient extends AsyncDisposable {
    * Switches the open connection to a new credential. If that credential is invalid, this rejects and keeps the old
    * one. Running calls, subscriptions, feeds and locks move to the new credential once the old one is no longer valid.
    *
-   * The exception is feeds opened by an anonymous visitor, or by a different end user of a login provider. They end
-   * immediately with `FEED_CALLER_CHANGED`.
+   * The exception is feeds opened by an anonymous visitor, another wallet, or another end user of a login provider.
+   * They end immediately with `FEED_CALLER_CHANGED`.
    */
   renew(credential: ClientCredential, options?: NetworkCallOptions): Promise<void>
   /** Whether a subscription or feed is open. */
@@ -168,8 +180,18 @@ export interface ClientServices extends Pick<NodeServices, 'peers'> {
 
 /** In a deployed app's server code, and under `debros dev`, omit `config` to reach the app's own namespace. */
 export function newClient(config: ClientConfig = hostedConfig()): NetworkClient {
-  return new StreamClient(config)
+  return checkingOptions(new StreamClient(config), CLIENT_OPTIONS)
 }
+
+const CONFIG_OPTIONS: Known<keyof (ClientConfig & TimingOption)> = known(
+  'appName namespace url bootstrapPeers apiKey accessToken getAccessToken credentials timeoutMs waitsForLeader onStatus timing',
+)
+
+const CLIENT_OPTIONS = {
+  connect: [CALL_OPTIONS],
+  logIn: [_, CALL_OPTIONS],
+  renew: [_, CALL_OPTIONS],
+} as const satisfies Partial<OptionsTable<NetworkClient>>
 
 const HEALTH_TIMEOUT_MS = 5_000
 const NOT_PERMITTED = 'not permitted'
@@ -213,7 +235,8 @@ class StreamClient implements NetworkClient {
   #pubsub: RemotePubSub | undefined
 
   constructor(config: ClientConfig & TimingOption) {
-    warnOfUnknown(config, CONFIG_OPTIONS, 'newClient()')
+    checkOptions(config, CONFIG_OPTIONS, 'newClient()', { code: 'CLIENT_CONFIG_INVALID' })
+    if (config.getAccessToken === undefined) checkToken(config)
     this.#onStatus = config.onStatus ?? warnOfNoLeader
     this.#config = resolveClientConfig(config)
     this.#connectMsMin = config.timing?.connectMsMin
@@ -305,26 +328,26 @@ class StreamClient implements NetworkClient {
   }
 
   database(): NetworkDatabase {
-    this.#database ??= checkingOptions(new StreamDatabase(this.#context), DATABASE_OPTIONS)
+    this.#database ??= checkingOptions(new StreamDatabase(this.#context), CLIENT_DATABASE)
     return this.#database
   }
 
   storage(): NetworkStorage {
-    this.#storage ??= checkingOptions(new StreamStorage(this.#context), STORAGE_OPTIONS)
+    this.#storage ??= checkingOptions(new StreamStorage(this.#context), CLIENT_STORAGE)
     return this.#storage
   }
 
   services(): ClientServices {
     this.#services ??= {
-      database: new RemoteDatabase(this.#context),
-      batches: remoteBatches(this.#context),
-      storage: new RemoteStorage(this.#context),
+      database: checkingOptions(rejectingFailures(new RemoteDatabase(this.#context)), DATABASE_OPTIONS),
+      batches: checkingOptions(remoteBatches(this.#context), BATCH_OPTIONS),
+      storage: checkingOptions(new RemoteStorage(this.#context), STORAGE_OPTIONS),
       login: this.logins(),
       apps: this.apps(),
       pubsub: this.pubsub(),
       identity: this.keys(),
       copies: new RemoteReplicas(this.#context),
-      peers: new RemoteNetwork(this.#context),
+      peers: checkingOptions(new RemoteNetwork(this.#context), CLIENT_NETWORK),
     }
     return this.#services
   }
@@ -381,24 +404,25 @@ class StreamClient implements NetworkClient {
   }
 
   locks(): NetworkLocks {
-    return checkingOptions(new StreamLocks(this.#context, this.#tickets), LOCK_OPTIONS)
+    return checkingOptions(new StreamLocks(this.#context, this.#tickets), CLIENT_LOCKS)
   }
 
   network(): NetworkInfo {
-    return new RemoteNetwork(this.#context)
+    return checkingOptions(new RemoteNetwork(this.#context), CLIENT_NETWORK)
   }
 
   keys(): NetworkKeys {
-    return checkingOptions(new RemoteKeys(this.#context), KEY_OPTIONS)
+    return checkingOptions(new RemoteKeys(this.#context), CLIENT_KEYS)
   }
 
   pubsub(): NetworkPubSub {
-    this.#pubsub ??= checkingOptions(new RemotePubSub(this.#context), PUBSUB_OPTIONS)
+    this.#pubsub ??= checkingOptions(new RemotePubSub(this.#context), CLIENT_PUBSUB)
     return this.#pubsub
   }
 
   logins(): LoginService {
-    return new RemoteLogin({ ...this.#context, link: () => this.#linkForLogins })
+    const context = { ...this.#context, link: () => this.#linkForLogins }
+    return checkingOptions(new RemoteLogin(context), LOGIN_OPTIONS)
   }
 
   get #linkForLogins(): ClusterLink {
@@ -410,11 +434,11 @@ class StreamClient implements NetworkClient {
   }
 
   apps(): AppService {
-    return new RemoteApps(this.#context)
+    return checkingOptions(new RemoteApps(this.#context), APP_OPTIONS)
   }
 
   namespaces(): NamespaceService {
-    return new RemoteNamespaces(this.#context)
+    return checkingOptions(new RemoteNamespaces(this.#context), NAMESPACE_OPTIONS)
   }
 
   async logIn({ address, sign }: ClientWallet, options: NetworkCallOptions = {}): Promise<Login> {
@@ -510,6 +534,7 @@ class StreamClient implements NetworkClient {
     credential: ClientCredential,
     { timeoutMs = this.#config.timeoutMs, signal }: NetworkCallOptions = {},
   ): Promise<void> {
+    checkToken(credential)
     const [link, checkLogin] = [this.#connected, this.#loginGuard()]
     const greeting = greetingOf(this.#config.appName, credential)
     this.#greeting = greeting
@@ -541,6 +566,13 @@ class StreamClient implements NetworkClient {
   config(): ResolvedClientConfig {
     return this.#config
   }
+}
+
+/** A backend whose user has no token would otherwise act as itself, and nodes trust processes on their machine. */
+function checkToken(credential: ClientCredential): void {
+  if (!('accessToken' in credential) || hasCredential(credential)) return
+  const message = 'accessToken has no value; give one, or leave it out to connect without a credential'
+  throw new DebrosError('CLIENT_CONFIG_INVALID', message)
 }
 
 function warnOfNoLeader(status: ClientStatus): void {

@@ -26,7 +26,7 @@ import {
 import type { Member, NodeIdentity } from '../raft/index.ts'
 import { ClientServer, clientsMax, StorageProtocol } from '../server/client-protocol/index.ts'
 import { clientsCallable } from '../server/workers/bridge/index.ts'
-import { loggedServices, loggedSignIns } from '../services/index.ts'
+import { forApplication, loggedServices, loggedSignIns } from '../services/index.ts'
 import { askToJoin, enterCluster } from './enter-cluster.ts'
 import { type NodeInit, type ResolvedNodeInit, resolveNodeInit } from './init.ts'
 import { Cleanup, type CreateServer, Servers } from './lifecycle.ts'
@@ -259,7 +259,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
       ...loggedServices(parts, parts.failureLog, parts.identity),
       ...loggedSignIns(parts),
       openTunnel,
-      own: { ...parts, ...embedded },
+      own: forApplication({ ...parts, ...embedded }),
     }
     if (init.localGateway) await this.#servers.start([init.localGateway], () => this.#parts)
     init.hosting?.attach({

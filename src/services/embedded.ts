@@ -1,6 +1,6 @@
 /** Wraps the data services for the node itself and for embedding applications, which call with the node's principal. */
 
-import { NODE } from '../api/access/index.ts'
+import { NODE, principalOf } from '../api/access/index.ts'
 import {
   asBytes,
   type BatchService,
@@ -34,14 +34,13 @@ import {
   type TransactionWork,
   type WriteQueue,
 } from '../api/index.ts'
-import { warnOfUnknown, withChosenId } from '../base/index.ts'
-
-const PUT_OPTIONS = 'ttlMs requestId signal timeoutMs namespace principal credentials'.split(' ')
+import { withChosenId } from '../base/index.ts'
 
 /** Offers a service's methods with the node's principal as the default. */
 function asNode<Service>(name: ServiceName, service: object): Service {
   return methodsFrom(name, (method, { kind }, args, given) => {
-    const options: CallOptions & RequestOptions = { ...given, principal: given?.principal ?? NODE }
+    const principal = given?.principal ?? (given?.credentials ? principalOf(given.credentials) : NODE)
+    const options: CallOptions & RequestOptions = { ...given, principal }
     const call = () => Reflect.get(service, method).call(service, ...args, options)
     return kind === 'write' ? withChosenId(options, call) : call()
   }) as Service // the table lists every method of the service
@@ -64,10 +63,8 @@ export function embeddedStorage(guarded: GuardedStorage): NodeStorage {
       const options = isBytes(first) || first === undefined ? { limit, ...rest, prefix: first } : first
       return await storage.list({ ...options, prefix: asBytes(options.prefix ?? '') })
     },
-    async put(key, value, options) {
-      warnOfUnknown(options ?? {}, PUT_OPTIONS, 'put()')
-      return await withChosenId(options, () => storage.put(asBytes(key), asBytes(value), options))
-    },
+    put: async (key, value, options) =>
+      await withChosenId(options, () => storage.put(asBytes(key), asBytes(value), options)),
     delete: async (key, options) => await withChosenId(options, () => storage.delete(asBytes(key), options)),
     compareAndSwap(
       first: NetworkBytes | Swap,

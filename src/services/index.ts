@@ -1,3 +1,4 @@
+export { forApplication } from './application.ts'
 export { Batches } from './batches/batch-service.ts'
 export { clusterUsage } from './cluster-usage.ts'
 export {

@@ -168,7 +168,7 @@ class InProcessCluster implements TestCluster {
 
   async #start(position: number): Promise<void> {
     const place = this.#place(position)
-    const { http, logger = silentLogger, ...options } = this.#init
+    const { http, nodes: _nodes, directory: _directory, logger = silentLogger, ...options } = this.#init
     const joinAddresses = this.#places
       .filter((other) => other !== place && other.running)
       .map((other) => other.node.raftAddress)

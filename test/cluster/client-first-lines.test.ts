@@ -29,25 +29,6 @@ test('a new cluster publishes its signing key before the first sign-in', async (
   expect(keys).toHaveLength(1)
 })
 
-test('an unknown option is reported once, and the call goes on', async () => {
-  const warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
-  await using client = newClient({ appName: 'a', bootstrapPeers: node.multiaddrs, BootstrapPeers: [] })
-  for (const key of ['one', 'two']) await client.storage().put(key, 'value', { ttl: 1, requestId: key })
-  await client.storage().batch([{ put: 'three', value: '', TTLms: 1 }])
-  await client.database().query('SELECT 1', [], { timeout: 1, level: 'none' })
-  await client.locks().hold('lock', async () => {}, { forever: true })
-  await client.keys().issue({ lifetime: 1000 })
-  expect(await client.storage().list()).toEqual(['one', 'three', 'two'])
-  expect(warn.mock.calls.flat()).toEqual([
-    'debros: newClient() ignores the unknown option "BootstrapPeers"; did you mean "bootstrapPeers"?',
-    'debros: put() ignores the unknown option "ttl"; did you mean "ttlMs"?',
-    'debros: batch() ignores the unknown option "TTLms"; did you mean "ttlMs"?',
-    'debros: query() ignores the unknown option "timeout"; did you mean "timeoutMs"?',
-    'debros: acquire() ignores the unknown option "forever"',
-    'debros: issue() ignores the unknown option "lifetime"; did you mean "lifetimeMs"?',
-  ])
-})
-
 test("an embedded node takes the client's arguments", async () => {
   const { storage } = node
   await storage.batch([

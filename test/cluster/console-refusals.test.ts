@@ -10,6 +10,7 @@ import { FailureLog } from '../../src/services/index.ts'
 import { ClientSubscribe } from '../../src/wire/index.ts'
 import { startSite } from '../browser/chromium.ts'
 import { removeDirectory, temporaryDirectory } from '../processes/children.ts'
+import { forServers } from './for-servers.ts'
 import { startGateway } from './gateway.ts'
 
 const shop = { namespace: 'shop', principal: NODE }
@@ -129,7 +130,7 @@ test('failed requests - invented namespaces evict no sign-ins', async () => {
 
 test('a subscription is authorized before its id is checked', async () => {
   const request = ClientSubscribe.encode({ topic: 'room', subscription: 'taken', member: 'ann' })
-  const services = { pubsub: node.pubsub }
+  const services = { pubsub: forServers(node).pubsub }
   const subscribe = async (right) => {
     const { text } = await node.identity.issue({ rights: [right] }, shop)
     const principal = await node.identity.authenticate({ kind: 'key', text }, '127.0.0.1')

@@ -16,6 +16,7 @@ import { createNode, type DebrosNode, MemoryDataDir } from '../../src/index.ts'
 import { CALLS } from '../../src/server/console/console.ts'
 import { createConsole } from '../../src/server/console/index.ts'
 import { ROUTES } from '../../src/server/gateway/routes.ts'
+import { forServers } from './for-servers.ts'
 import { startGateway } from './gateway.ts'
 
 /** Open to everybody. They ignore credentials, so that an app whose token has ended can get a new one. */
@@ -59,7 +60,7 @@ const DOORS: readonly Door[] = [
 
 /** A gateway of the node that has a proxy on this machine. */
 async function besideTheNode(): Promise<string> {
-  const console = createConsole({ node: () => node, logger: silentLogger }, { isGateway: true })
+  const console = createConsole({ node: () => forServers(node), logger: silentLogger }, { isGateway: true })
   const { url } = await startGateway(() => node, { trustedProxies: ['127.0.0.1'], console })
   return url
 }

@@ -6,6 +6,7 @@ import { Admission } from '../../src/cluster/index.ts'
 import type { DebrosNode } from '../../src/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { ethereumWallet } from '../wallets.ts'
+import { responseOf } from './for-servers.ts'
 
 const ANNA = { caller: { id: 'anna' } }
 const slowInsert = (text) =>
@@ -43,7 +44,7 @@ test('fair shares - trusted callers take no turns', async () => {
 test('fair shares - a write that exceeds its trial is applied once, also when it is retried', async () => {
   for (const node of [follower, leader]) {
     const statements = ["INSERT INTO notes VALUES ('both')", slowInsert('both')]
-    const { results } = await node.database.execute(statements, { ...ANNA, requestId: 'same' })
+    const { results } = await responseOf(node.database.execute(statements, { ...ANNA, requestId: 'same' }))
     expect(results).toMatchObject([{ rowsAffected: 1 }, { rowsAffected: 1 }])
   }
   expect(await countOf('both')).toBe(2)
@@ -73,7 +74,9 @@ test('fair shares - the time of a statement that was stopped is counted', async 
   const timeMs = async () => (await leader.namespaces.show('default')).usage.writeTimeMs
   const before = await timeMs()
   const endless = 'WITH c(i) AS (SELECT 1 UNION ALL SELECT i FROM c) INSERT INTO notes SELECT max(i) FROM c'
-  const { results } = await leader.database.execute([endless], { ...ANNA, executionTimeoutMs: 20 })
+  const { results } = await responseOf(
+    leader.database.execute([endless], { ...ANNA, executionTimeoutMs: 20 }),
+  )
   expect(results).toMatchObject([{ kind: 'error' }])
   expect(await timeMs()).toBeGreaterThan(before)
   sharers()

@@ -6,7 +6,7 @@ import { createNode, type DebrosNode } from '../../src/index.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
 import { debros } from '../unit/cli/fake-io.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
-
+import { responseOf } from './for-servers.ts'
 import { level } from './older-level.ts'
 
 vi.mock('../../src/base/feature-levels.ts', async (original) =>
@@ -39,7 +39,7 @@ const children = (node: DebrosNode, options = {}) => column(node, 'SELECT id FRO
 
 /** Inserts a child before its parent. Returns whether the child was accepted. */
 async function orphan(node: DebrosNode, id: number): Promise<boolean> {
-  const { results } = await node.database.execute([`INSERT INTO child VALUES (${id})`])
+  const { results } = await responseOf(node.database.execute([`INSERT INTO child VALUES (${id})`]))
   await node.database.execute([`INSERT INTO parent VALUES (${id})`])
   return results[0]?.kind !== 'error'
 }
@@ -95,7 +95,7 @@ test.each([true, false])('data without a record - needs the setting if it matter
     await using node = await start(dataDir, true, { archiveKeepMs: 0 })
     await node.database.execute([...SCHEMA, 'INSERT INTO parent VALUES (1)'])
     await node.cluster.snapshot()
-    await node.database.execute(['INSERT INTO child VALUES (1)'])
+    await responseOf(node.database.execute(['INSERT INTO child VALUES (1)']))
     // Its parent follows, so a replay without enforcement leaves no violation that would give it away.
     if (matters) await orphan(node, 2)
   }

@@ -14,6 +14,7 @@ import { createNode, MemoryDataDir } from '../../src/index.ts'
 import { createIdentity } from '../../src/p2p/index.ts'
 import { servicesOfNode } from '../../src/server/gateway/server.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
+import { forServers } from './for-servers.ts'
 import { startGateway } from './gateway.ts'
 
 let cluster: TestCluster
@@ -53,7 +54,7 @@ describe('gateway - without authentication', () => {
     const fail = async () => {
       throw new DebrosError('RAFT_NO_LEADER', 'there is no leader', { retryable: true })
     }
-    const services = { ...servicesOfNode(node()), storage: { get: fail, exists: fail } }
+    const services = { ...servicesOfNode(forServers(node())), storage: { get: fail, exists: fail } }
     const { ask } = await startGateway(node, {}, services)
     expect(await ask('GET', '/v1/storage/get?key=a')).toMatchObject({ status: 503 })
     const { status, json } = await ask('GET', '/v1/health')
@@ -70,7 +71,7 @@ describe('gateway - without authentication', () => {
         throw new DebrosError('CALL_TIMEOUT', 'no answer', { outcome, retryable: outcome === 'not-applied' })
       }
       const all = { put: fail, delete: fail, batch: fail, execute: fail, publishWithReceipt: fail }
-      const services = { ...servicesOfNode(node()), storage: all, database: all, pubsub: all }
+      const services = { ...servicesOfNode(forServers(node())), storage: all, database: all, pubsub: all }
       const { ask } = await startGateway(node, {}, services)
       const answers = await Promise.all([
         ask('PUT', '/v1/storage/put?key=a', { body: 'x' }),

@@ -10,6 +10,7 @@ import {
 import { servicesOfNode } from '../../src/server/gateway/server.ts'
 import { openIoWorkers } from '../../src/server/spawn-worker.ts'
 import { httpWorkers } from '../../src/server/workers/http/pool.ts'
+import { forServers } from './for-servers.ts'
 
 export interface Answer {
   readonly status: number
@@ -23,6 +24,13 @@ export interface Asked {
   readonly headers?: Record<string, string>
   /** An object is sent as JSON. */
   readonly body?: object | string | Uint8Array
+}
+
+/** Those of `fields` that the route takes. Any other would be rejected before a right is checked. */
+export function takenBy(route, fields: Record<string, unknown>) {
+  const pick = (names: object) => Object.fromEntries(Object.entries(fields).filter(([name]) => name in names))
+  const body = route.ignoresUnknown ? fields : pick(route.body?.schema.shape ?? {})
+  return { query: new URLSearchParams(pick(route.query ?? {})), body }
 }
 
 export interface Gateway {
@@ -43,7 +51,7 @@ export async function startGateway(
   const counters = new Counters()
   const server = createGatewayServer(
     {
-      services: () => services ?? servicesOfNode(node()),
+      services: () => services ?? servicesOfNode(forServers(node())),
       logger: silentLogger,
       counters,
       workers: httpWorkers(ioWorkers),

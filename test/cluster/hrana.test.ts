@@ -9,6 +9,7 @@ import { CallerServices } from '../../src/cli/gateway/gateway-services.ts'
 import { HRANA_SOCKET_LIMITS, HRANA_STORED_CHARS } from '../../src/server/gateway/limits.ts'
 import { servicesOfNode } from '../../src/server/gateway/server.ts'
 import { openIoWorkers } from '../../src/server/spawn-worker.ts'
+import { forServers } from './for-servers.ts'
 import { startGateway } from './gateway.ts'
 import { AUTOCOMMIT, brief, CLOSE, execute, httpStream, integer, openSocket } from './hrana-clients.ts'
 import { sharedCluster } from './shared.ts'
@@ -24,7 +25,7 @@ const serve = (position = 0, services = undefined) =>
 
 /** A gateway whose calls of `batches.run` go through `run`. */
 function serveThrough(run) {
-  const services = servicesOfNode(node())
+  const services = servicesOfNode(forServers(node()))
   const { batches } = services
   const abandon = vi.fn((handle, options) => batches.abandon(handle, options))
   const own = { run: (batch, options) => run(batch, () => batches.run(batch, options)), abandon }

@@ -6,6 +6,7 @@ import { checkRules, readClaim } from '../../src/auth/index.ts'
 import { MigrationConnection } from '../../src/cli/migrate/connection.ts'
 import { FailureLog } from '../../src/services/index.ts'
 import { PROBE_COMMENT } from '../../src/sql/portable/index.ts'
+import { forServers } from './for-servers.ts'
 import { sharedCluster } from './shared.ts'
 
 const cluster = await sharedCluster()
@@ -66,7 +67,7 @@ test('inspection - a dry run has the same results as the real write', async () =
   ]) {
     await cluster.converged()
     const predicted = await inspection.dryRun([{ caller, statements: [sql] }], options)
-    const { results } = await node.database.request([sql], { ...options, caller })
+    const { results } = await forServers(node).database.request([sql], { ...options, caller })
     expect(results[0].kind === 'error', sql).toBe(fails)
     expect(predicted.map(summary), sql).toEqual(results.map(summary))
   }

@@ -10,6 +10,7 @@ import { newClient } from '../../src/client/index.ts'
 import { createNode, type DebrosNode } from '../../src/index.ts'
 import { debros, debrosWith, fakeIo } from '../unit/cli/fake-io.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
+import { responseOf } from './for-servers.ts'
 
 let node: DebrosNode
 let dataDir: string
@@ -124,7 +125,9 @@ test('history - counts rows that triggers change, and shows what is gone', { tag
   )
   await node.database.execute(['INSERT INTO orders VALUES (1), (2), (3)'], { namespace })
   await node.database.execute(['DELETE FROM orders WHERE id > 1'], { namespace })
-  await node.database.execute(['DELETE FROM orders WHERE id > 10', 'SELECT * FROM nothing'], { namespace })
+  await responseOf(
+    node.database.execute(['DELETE FROM orders WHERE id > 10', 'SELECT * FROM nothing'], { namespace }),
+  )
   await node.database.execute(['DROP TABLE trace'], { namespace })
   const rowsOf = async (table: string) => {
     const changes = JSON.parse((await d(`history ${table} --namespace traces --json`)).out)

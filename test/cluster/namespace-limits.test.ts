@@ -6,6 +6,7 @@ import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { followRemedy } from '../operations/remedies.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
 import { ethereumWallet } from '../wallets.ts'
+import { responseOf } from './for-servers.ts'
 import { startGateway } from './gateway.ts'
 import { level } from './older-level.ts'
 import { PATIENT_CATCH_UP, STOPPED_CLOCK } from './timing.ts'
@@ -181,7 +182,7 @@ test('limits - for callers apply to wallets that may do everything only because 
   const failure = (call: Promise<unknown>) => call.then(JSON.stringify, String)
   for (const { database, storage } of [leader, follower]) {
     for (const call of [
-      () => database.execute([slow], { ...wallet, executionTimeoutMs: 3_600_000 }),
+      () => responseOf(database.execute([slow], { ...wallet, executionTimeoutMs: 3_600_000 })),
       () => database.query([endless], wallet),
       () => Array.fromAsync(database.rows(endless, [], wallet)),
       () => database.live(endless, wallet),

@@ -32,8 +32,8 @@ beforeAll(async () => {
   })
   stack.use(node)
   for (const name of ['server', 'anna', 'ben', 'eve']) {
-    const accessToken = name === 'server' ? undefined : await provider.token(name, 'app', {})
-    clients[name] = stack.use(newClient({ appName: 'app', bootstrapPeers: node.multiaddrs, accessToken }))
+    const credential = name === 'server' ? {} : { accessToken: await provider.token(name, 'app', {}) }
+    clients[name] = stack.use(newClient({ appName: 'app', bootstrapPeers: node.multiaddrs, ...credential }))
   }
   await as(
     'server',

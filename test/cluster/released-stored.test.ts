@@ -27,6 +27,7 @@ import {
 } from '../fixtures/released/stored.ts'
 import { debros } from '../unit/cli/fake-io.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
+import { forServers } from './for-servers.ts'
 
 const RELEASED = join(import.meta.dirname, '../fixtures/released')
 
@@ -105,7 +106,7 @@ describe.each(FIXTURES)('released data - %s', (fixture) => {
     isEnforced = foreignKeys,
   ): Promise<Omit<RestorePoint, 'timeMs'>> {
     await node.database.query("INSERT INTO articles VALUES ('newer tea')", [], { namespace: 'shop' })
-    const { results, raftIndex } = await node.database.execute([
+    const { results, raftIndex } = await forServers(node).database.execute([
       `INSERT INTO children VALUES ('before its parent', ${id})`,
       `INSERT INTO parents VALUES (${id})`,
       'UPDATE wide SET n = n + 1',

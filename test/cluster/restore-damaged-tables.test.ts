@@ -7,6 +7,7 @@ import { openBackup, writeBackup } from '../../src/backup/format/index.ts'
 import { startCluster } from '../../src/testing/index.ts'
 import { debros } from '../unit/cli/fake-io.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
+import { responseOf } from './for-servers.ts'
 
 const FTS = "CREATE VIRTUAL TABLE v USING fts5(b); INSERT INTO v VALUES ('one')"
 const TREE = 'CREATE VIRTUAL TABLE v USING rtree(id, a, b); INSERT INTO v VALUES (1, 2, 3)'
@@ -15,7 +16,8 @@ async function start(...statements) {
   const directory = temporaryDirectory()
   const cluster = await startCluster({ nodes: 1, http: true, directory })
   const { node } = cluster.nodes[0]
-  const sql = async (text) => (await node.database.request([text], { namespace: 'shop' })).results[0]
+  const sql = async (text) =>
+    (await responseOf(node.database.request([text], { namespace: 'shop' }))).results[0]
   for (const one of ['CREATE TABLE t AS SELECT 1 AS a', ...statements])
     expect(await sql(one)).not.toMatchObject({ kind: 'error' })
   return {

@@ -125,7 +125,7 @@ test('a follower serves weak reads itself, and forwards them while it lags', { t
 test("a follower's weak read ends at its timeout", { tags: 'ci' }, async () => {
   const { node } = cluster.nodes[((await cluster.leader()) + 1) % 3]!
   const endless = 'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT max(i) FROM n'
-  await expect(node.database.query([endless], { timeoutMs: 1_100 })).rejects.toMatchObject({
+  await expect(node.database.query([endless], { level: 'weak', timeoutMs: 1_100 })).rejects.toMatchObject({
     code: 'CALL_TIMEOUT',
   })
 })

@@ -219,11 +219,11 @@ test.each([undefined, {}])('a call with the options %j is denied', async (option
     await expect(call(), String(call)).rejects.toMatchObject(DENIED)
 })
 
-test('the embedded node passes its own principal, and leaves credentials to a leader that it forwards to', async () => {
+test('the embedded node passes its own principal, unless the call has credentials', async () => {
   const credentials = { username: 'writer', password: 'wrong' }
   const { database } = leader.node
   expect(valuesOf(await database.query([SELECT]))).toEqual([['mine'], ['hers']])
   expect(valuesOf(await database.query([SELECT], { caller: { id: 'anna' } }))).toEqual([['hers']])
-  expect(valuesOf(await database.query([SELECT], { credentials }))).toHaveLength(2)
+  await expect(database.query([SELECT], { credentials })).rejects.toMatchObject(DENIED)
   await expect(follower.node.database.query([SELECT], { credentials })).rejects.toMatchObject(DENIED)
 })

@@ -1,6 +1,7 @@
 /** Code that uses a node's services also runs with those of a client, and gets the same answers. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
+import { responseOf } from './for-servers.ts'
 
 let cluster: TestCluster
 const services = {}
@@ -90,7 +91,7 @@ describe.each(['node', 'client'])('database of a %s', (kind) => {
       `SELECT a.id, b.id, b.data FROM ${kind}s a, ${kind}s b`,
       'SELECT nothing',
     ]
-    const { results } = await database.request(mixed, options)
+    const { results } = await responseOf(database.request(mixed, options))
     expect(results).toMatchObject([
       { kind: 'write', rowsAffected: 1, lastInsertId: 1 },
       { kind: 'rows', columns: ['id', 'id', 'data'], types: ['integer', 'integer', 'blob'] },

@@ -2,6 +2,7 @@
 import { beforeAll, expect, test } from 'vitest'
 import type { DebrosNode, ReadLevel } from '../../src/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
+import { responseOf } from './for-servers.ts'
 
 const ROWS = 'SELECT count(*) FROM t'
 
@@ -27,9 +28,9 @@ test('sessions - through every node and every kind of request', async () => {
 
   const undone = ['BEGIN', 'DELETE FROM t', 'ROLLBACK']
   for (const node of nodes) {
-    const { results } = await node.database.execute(undone)
+    const { results } = await responseOf(node.database.execute(undone))
     expect(results.map(({ kind }) => kind)).toEqual(['write', 'write', 'write'])
-    await node.database.request([...undone, ROWS])
+    await responseOf(node.database.request([...undone, ROWS]))
     const queued = await node.queuedWrites.enqueue(undone)
     await queued.written
     expect(await countAt(node)).toBe(3)
@@ -57,7 +58,7 @@ test('sessions - a transaction that would need another request is an error, whoe
           database.request([begin], { level }),
         ]),
       ]
-      for (const { results } of await Promise.all(answers)) {
+      for (const { results } of await Promise.all(answers.map(responseOf))) {
         expect(results).toMatchObject([{ kind: 'error', message: expect.stringMatching(unfinished) }])
       }
       for (const path of ['execute', 'query', 'request']) {

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { createNode, type DebrosNode } from '../../src/index.ts'
 import { debros } from '../unit/cli/fake-io.ts'
+import { responseOf } from './for-servers.ts'
 
 let node: DebrosNode
 let dataDir: string
@@ -126,7 +127,7 @@ test.each<[string, [string, number | null | undefined][]]>([
     ],
   ],
 ])('history - %s', async (namespace, requests) => {
-  for (const [sql] of requests) await node.database.execute([sql], { namespace })
+  for (const [sql] of requests) await responseOf(node.database.execute([sql], { namespace }))
   const changes = await changesOf('t', namespace)
   expect(changes.map(({ statements, rows }) => [statements[0], rows])).toEqual(
     requests.filter(([, rows]) => rows !== NOTHING),

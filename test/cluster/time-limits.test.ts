@@ -3,6 +3,7 @@ import { beforeAll, expect, test, vi } from 'vitest'
 import { DailyBytes } from '../../src/auth/quotas/daily-bytes.ts'
 import type { DebrosNode } from '../../src/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
+import { responseOf } from './for-servers.ts'
 
 const HEAVY =
   'WITH c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c) SELECT sum(length(randomblob(900000))) FROM c'
@@ -40,10 +41,12 @@ beforeAll(async () => {
 })
 
 test('a restricted write - is stopped by its work, whatever timeout it asks for', async () => {
-  const { results } = await follower.database.execute([`INSERT INTO t ${HEAVY}`], {
-    ...ANNA,
-    executionTimeoutMs: 3.6e6,
-  })
+  const { results } = await responseOf(
+    follower.database.execute([`INSERT INTO t ${HEAVY}`], {
+      ...ANNA,
+      executionTimeoutMs: 3.6e6,
+    }),
+  )
   expect(results).toEqual([exceeding('callerWriteTimeMs')])
 })
 
@@ -52,9 +55,11 @@ test('a photo of 10 MB - fits the defaults, in pieces, and a larger value does n
 }, async () => {
   const insert = async (bytes: number) =>
     (
-      await follower.database.execute(
-        [{ sql: 'INSERT INTO t VALUES (?)', positional: [new Uint8Array(bytes)] }],
-        ANNA,
+      await responseOf(
+        follower.database.execute(
+          [{ sql: 'INSERT INTO t VALUES (?)', positional: [new Uint8Array(bytes)] }],
+          ANNA,
+        ),
       )
     ).results
   expect(await insert(10 * 2 ** 20)).toMatchObject([{ rowsAffected: 1 }])
@@ -72,10 +77,10 @@ test('restricted reads - never enter the log', async () => {
   const { database } = follower
   const before = (await database.execute(['SELECT 1'], ADMIN)).raftIndex
   const strong = { ...ANNA, level: 'strong' }
-  expect((await database.execute([HEAVY, 'SELECT 1'], { ...LIMITED, transaction: true })).results).toEqual([
-    exceeding('callerReadTimeMs'),
-  ])
-  expect((await database.execute(['SELECT 1'], ANNA)).results).toMatchObject([
+  expect(
+    (await responseOf(database.execute([HEAVY, 'SELECT 1'], { ...LIMITED, transaction: true }))).results,
+  ).toEqual([exceeding('callerReadTimeMs')])
+  expect((await responseOf(database.execute(['SELECT 1'], ANNA))).results).toMatchObject([
     { kind: 'write', rowsAffected: 0 },
   ])
   expect((await database.query(['SELECT 1'], strong)).results).toMatchObject([{ values: [[1]] }])
@@ -111,6 +116,8 @@ test('live queries - have them, too', async () => {
 })
 
 test("a namespace's limits - also stop trusted callers", async () => {
-  const { results } = await follower.database.execute([`INSERT INTO t ${HEAVY}`], { namespace: 'small' })
+  const { results } = await responseOf(
+    follower.database.execute([`INSERT INTO t ${HEAVY}`], { namespace: 'small' }),
+  )
   expect(results).toEqual([exceeding('writeTimeMs')])
 })

@@ -2,6 +2,7 @@
 import { expect, test, vi } from 'vitest'
 import type { DebrosNode, StatementInput } from '../../src/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
+import { responseOf } from '../cluster/for-servers.ts'
 
 const TIMEOUT_MS = 120_000
 
@@ -41,7 +42,7 @@ test('20,000 statements, 20 MB - through any node, queued or not', { timeout: TI
   const options = { transaction: true, timeoutMs: 60_000 }
   const request = await first.database.request([...short, 'SELECT count(*) FROM t'], options)
   expect(request.results.at(-1)).toMatchObject({ kind: 'rows', values: [[45_001]] })
-  const undone = await second.database.execute([...short, 'nonsense'], options)
+  const undone = await responseOf(second.database.execute([...short, 'nonsense'], options))
   expect(undone.results.at(-1)).toMatchObject({ kind: 'error' })
   const queued = await second.queuedWrites.enqueue(short)
   await queued.written

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import type { FeedEvent } from '../../src/api/index.ts'
 import { compileSqlite } from '../../src/sql/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
+import { responseOf } from '../cluster/for-servers.ts'
 import { Mirror } from '../property/mirror.ts'
 
 const databaseAt = (cluster: TestCluster, position: number) =>
@@ -25,7 +26,7 @@ async function until<E extends FeedEvent<unknown, unknown>>(
 async function writeAnywhere(cluster: TestCluster, sql: string, first: number): Promise<number | undefined> {
   for (let i = first; ; i++) {
     try {
-      const { raftIndex, results } = await databaseAt(cluster, i % 3).execute([sql])
+      const { raftIndex, results } = await responseOf(databaseAt(cluster, i % 3).execute([sql]))
       expect(results[0]?.kind).toBe('write')
       return raftIndex
     } catch (error) {

@@ -113,7 +113,12 @@ function commaList(text: string): readonly string[] {
 /** Converts command-line options to the settings of a new API key. Validating the rights is left to the node. */
 function keyInit({ name, rights, keys, topics, tables, expires }: IssueOptions): KeyInit {
   const patterns: Patterns = { ...(keys && { keys }), ...(topics && { topics }), ...(tables && { tables }) }
-  return { name, rights, ...(Object.keys(patterns).length > 0 && { patterns }), lifetimeMs: expires }
+  return {
+    name,
+    ...(rights && { rights }),
+    ...(Object.keys(patterns).length > 0 && { patterns }),
+    ...(expires !== undefined && { lifetimeMs: expires }),
+  }
 }
 
 /**

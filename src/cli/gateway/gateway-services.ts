@@ -4,8 +4,8 @@
  */
 import { hash } from 'node:crypto'
 import { ANONYMOUS, isLoopback, type Principal } from '../../api/access/index.ts'
-import type { CallOptions, Credential } from '../../api/index.ts'
-import { DebrosError, errorOfAttempt, hasErrorCode } from '../../base/index.ts'
+import { type CallOptions, type Credential, StatementsError } from '../../api/index.ts'
+import { DebrosError, errorOfAttempt, HAS_OTHER_OPTIONS, hasErrorCode } from '../../base/index.ts'
 import {
   type ClientConfig,
   type ClientCredential,
@@ -69,13 +69,17 @@ export class CallerServices implements GatewayServices {
 
   /** Returns a proxy that routes each call through the client of `options.principal` (the last argument). */
   #perCaller<Name extends keyof ClientServices>(name: Name): ClientServices[Name] {
-    const call = (method: PropertyKey, ...given: readonly unknown[]): unknown => {
+    const call = (method: PropertyKey, ...given: unknown[]): unknown => {
       const options = given.at(-1) as CallOptions | undefined
+      // The client has no use for the options of servers, such as `principal`.
+      if (options?.constructor === Object) given[given.length - 1] = { ...options, [HAS_OTHER_OPTIONS]: true }
       const service: object = this.#clientOf(options?.principal).services()[name]
       const result = (service as Record<PropertyKey, (...given: unknown[]) => unknown>)[method]?.(...given)
-      return result instanceof Promise
-        ? result.catch((error) => Promise.reject(errorOfAttempt(error)))
-        : result
+      if (!(result instanceof Promise)) return result
+      // Servers expect a failed statement among the results, which such an error has.
+      return result.catch((error) =>
+        error instanceof StatementsError ? error : Promise.reject(errorOfAttempt(error)),
+      )
     }
     return new Proxy({} as ClientServices[Name], { get: (_, method) => call.bind(undefined, method) })
   }

@@ -35,7 +35,7 @@ export function addChangesCommand(context: CommandContext): void {
 
 async function subscribe(call: CommandCall<ChangesOptions>, tables: readonly string[]): Promise<void> {
   const { from, state = false, where } = call.options
-  const filter = { ...(tables.length > 0 && { tables }), where }
+  const filter = { ...(tables.length > 0 && { tables }), ...(where && { where }) }
   const feed = await call.client.database().changes(filter, { state, from })
   await noteMissing(call, tables)
   await writeFeed(call, feed, {

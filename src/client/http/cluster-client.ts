@@ -1,6 +1,13 @@
 /** A client for managing a cluster, over the HTTP API of any of its nodes. Runs in browsers as well. */
 
-import type { SecretChange, SecretChanged, SkipEntryOptions } from '../../api/index.ts'
+import {
+  checkOptions,
+  type Known,
+  known,
+  type SecretChange,
+  type SecretChanged,
+  type SkipEntryOptions,
+} from '../../api/index.ts'
 import { DebrosError, errorMessage, Failover, permissionFor, timerMs } from '../../base/index.ts'
 import { type ConnectionInit, connectionOf, type Fetch, fetchText, unwrapped } from './connection.ts'
 
@@ -50,7 +57,10 @@ export interface ClusterClient {
   changeSecret(change: SecretChange): Promise<SecretChanged>
 }
 
+const INIT_OPTIONS: Known<keyof ClusterClientInit> = known('url timeoutMs credentials fetch')
+
 export function createClusterClient(init: ClusterClientInit): ClusterClient {
+  checkOptions(init, INIT_OPTIONS, 'createClusterClient()', { code: 'CLIENT_CONFIG_INVALID' })
   return new HttpClusterClient(init)
 }
 

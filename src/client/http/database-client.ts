@@ -4,8 +4,16 @@
  */
 
 import {
+  _,
+  checkingOptions,
+  checkOptions,
   DEFAULT_READ_LEVEL,
+  failureIn,
+  type Known,
+  known,
   type StatementInput as NativeStatement,
+  type OptionsTable,
+  PARAMETERS,
   type QueryResult,
   SqlCalls,
   type StatementParameters,
@@ -19,6 +27,7 @@ import {
   randomRequestId,
   type SqlCode,
   type SqlErrorDetails,
+  type SqlFailure,
   sqlCodesFor,
   timerMs,
 } from '../../base/index.ts'
@@ -79,7 +88,7 @@ export interface QueryCallOptions extends WriteCallOptions {
 }
 
 /**
- * Thrown when a whole request fails, or when a statement fails in `query('…')` or `transaction`. Check `outcome`: a
+ * Thrown when a whole request fails, or when a statement fails. Check `outcome`: a
  * `not-applied` request is safe to retry, and an `unknown` request may have been applied.
  */
 export class DatabaseClientError extends Error {
@@ -91,6 +100,8 @@ export class DatabaseClientError extends Error {
   declare readonly sqlCode?: SqlCode
   declare readonly sqliteCode?: string
   declare readonly sqliteExtendedCode?: number
+  /** From `execute` and `request`: the result of each statement that ran. */
+  declare readonly results?: readonly StatementResult[]
 
   constructor(message: string, outcome: 'not-applied' | 'unknown', status?: number, cause?: unknown) {
     super(message, cause === undefined ? undefined : { cause })
@@ -101,7 +112,7 @@ export class DatabaseClientError extends Error {
 
 /**
  * A SQL client over HTTP. If a statement fails, `transaction` and single-statement `query` reject and change nothing.
- * Other methods that take a list of statements behave like rqlite: they resolve, so check each result for an `error`.
+ * `execute` and `request` reject too, but without the option `transaction` their other statements are applied.
  */
 export interface DatabaseClient {
   /** Runs one read or write. Several statements in one string run atomically and return the last result. */
@@ -153,7 +164,26 @@ interface Call {
 }
 
 export function createDatabaseClient(init: DatabaseClientInit): DatabaseClient {
-  return new HttpDatabaseClient(init)
+  checkOptions(init, INIT_OPTIONS, 'createDatabaseClient()', { code: 'CLIENT_CONFIG_INVALID' })
+  return checkingOptions(new HttpDatabaseClient(init), METHOD_OPTIONS)
+}
+
+const INIT_OPTIONS: Known<keyof DatabaseClientInit> = known('urls timeoutMs credentials fetch')
+const QUERY_OPTIONS = known('transaction requestId signal level')
+const METHOD_OPTIONS = {
+  query: ([first]) => (Array.isArray(first) ? [_, QUERY_OPTIONS] : [_, PARAMETERS, QUERY_OPTIONS]),
+  transaction: [_, QUERY_OPTIONS],
+  execute: [_, known('transaction requestId signal')],
+  request: [_, QUERY_OPTIONS],
+  status: [known('signal')],
+  nodes: [known('signal')],
+} as const satisfies OptionsTable<DatabaseClient>
+
+function statementError({ message, details }: SqlFailure, outcome: 'not-applied' | 'unknown'): Error {
+  return Object.assign(
+    new DatabaseClientError(message, outcome, 200),
+    sqlCodesFor('SQL_FAILED', message, details),
+  )
 }
 
 class HttpDatabaseClient implements DatabaseClient {
@@ -165,11 +195,7 @@ class HttpDatabaseClient implements DatabaseClient {
       const results = await this.#statements('/db/request', statements, options, false, EXACT_RESULTS)
       return { results: results.map(sqlResultOf) }
     },
-    failure: ({ message, details }, outcome) =>
-      Object.assign(
-        new DatabaseClientError(message, outcome, 200),
-        sqlCodesFor('SQL_FAILED', message, details),
-      ),
+    failure: statementError,
   })
 
   constructor(init: DatabaseClientInit) {
@@ -180,7 +206,7 @@ class HttpDatabaseClient implements DatabaseClient {
   }
 
   execute(statements: Statements, options: WriteCallOptions = {}): Promise<readonly StatementResult[]> {
-    return this.#statements('/db/execute', statements, options, false)
+    return this.#write('/db/execute', statements, options)
   }
 
   query<Row, Values extends readonly unknown[]>(
@@ -209,7 +235,18 @@ class HttpDatabaseClient implements DatabaseClient {
   }
 
   request(statements: Statements, options: QueryCallOptions = {}): Promise<readonly StatementResult[]> {
-    return this.#statements('/db/request', statements, options, false)
+    return this.#write('/db/request', statements, options)
+  }
+
+  async #write(
+    path: string,
+    statements: Statements,
+    options: QueryCallOptions,
+  ): Promise<readonly StatementResult[]> {
+    const results = await this.#statements(path, statements, options, false, ['error_details'])
+    const failure = failureIn(results.map(sqlResultOf), options)
+    if (failure !== undefined) throw Object.assign(statementError(...failure), { results })
+    return results
   }
 
   status(options: { readonly signal?: AbortSignal } = {}): Promise<unknown> {

@@ -1,8 +1,8 @@
 /** Opens the local replica for `client.replica`, with this platform's storage. */
 import { sha256 } from '@noble/hashes/sha2.js'
 import { bytesToHex } from '@noble/hashes/utils.js'
-import type { CopiedTable, FileService } from '../../api/index.ts'
-import { DebrosError, warnOfUnknown } from '../../base/index.ts'
+import { type CopiedTable, checkOptions, type FileService, type Known, known } from '../../api/index.ts'
+import { DebrosError } from '../../base/index.ts'
 import { type ClientCredential, jwtClaimsOf } from '../config.ts'
 import { type BoundClusterInit, bindCluster, offline } from './bound-cluster.ts'
 import type { Channel } from './channel.ts'
@@ -82,23 +82,15 @@ interface OpenReplicaInit extends Pick<ReplicaInit, 'cluster'> {
  * owner.
  */
 const CHECK_MS = 2_000
-const OPTIONS = [
-  'tables',
-  'schema',
-  'owner',
-  'directory',
-  'inMemory',
-  'worker',
-  'timeoutMs',
-  'onStatus',
-  'signal',
-]
+const OPTIONS: Known<keyof ReplicaOptions> = known(
+  'tables schema owner directory inMemory worker timeoutMs onStatus signal',
+)
 
 /** Opens a local replica. Rejects with `REPLICA_NOT_COMPLETE` if none is stored and the first download times out. */
 export async function openReplica(init: OpenReplicaInit, options: ReplicaOptions): Promise<LocalReplica> {
   const { signal, timeoutMs = init.timeoutMs } = options
   signal?.throwIfAborted()
-  warnOfUnknown(options, OPTIONS, 'replica()')
+  checkOptions(options, OPTIONS, 'replica()')
   const owner = options.owner ?? init.owner
   if (!owner) {
     const message = 'the local replica needs an `owner`, such as the id of the user'

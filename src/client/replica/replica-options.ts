@@ -1,7 +1,11 @@
 /** Checks the options of a local replica. */
-import type { CopiedTable } from '../../api/index.ts'
-import { DebrosError, warnOfUnknown } from '../../base/index.ts'
+import { type CopiedTable, checkOptions, type Known, known } from '../../api/index.ts'
+import { DebrosError } from '../../base/index.ts'
 import { checkConditions, invalidFilter } from '../../sql/portable/index.ts'
+
+const TABLE_OPTIONS: Known<Exclude<keyof CopiedTable, 'schema'>> = known(
+  'name where! columns omit background',
+)
 
 export function tablesOf(tables: readonly (string | CopiedTable)[]): readonly CopiedTable[] {
   const isList = Array.isArray(tables) && tables.length > 0
@@ -11,7 +15,7 @@ export function tablesOf(tables: readonly (string | CopiedTable)[]): readonly Co
   }
   for (const table of synced) {
     const { name, where = [], columns, omit } = table as CopiedTable
-    warnOfUnknown(table, ['name', 'where', 'columns', 'omit', 'background'], `the table ${name}`)
+    checkOptions(table, TABLE_OPTIONS, `the table ${name}`)
     checkConditions(where)
     for (const [option, names = []] of Object.entries({ columns, omit })) {
       if (!Array.isArray(names) || names.some((column) => typeof column !== 'string'))

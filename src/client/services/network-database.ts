@@ -77,7 +77,7 @@ export interface NetworkQueryOptions extends NetworkWriteOptions {
    * Apply row-level security as this caller (docs/row-level-security.md), for backends that act on behalf of end users.
    * The client needs the rights to read and write everything. @default unrestricted
    */
-  readonly caller?: RowCaller | undefined
+  readonly caller?: RowCaller
 }
 
 export interface NetworkTransactionOptions extends NetworkQueryOptions {

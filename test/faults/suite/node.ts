@@ -68,6 +68,11 @@ export class HostNode extends ServerProcess {
     this.url = `http://${address}:${ports.http}`
     this.gatewayUrl = `http://${address}:${ports.gateway}`
     this.client = createDatabaseClient({ urls: [this.url], timeoutMs: ASK_MS })
+    // Workloads judge the results. A rejection would pass a failed statement off as an outage.
+    for (const name of ['execute', 'request'] as const) {
+      const call = this.client[name]
+      this.client[name] = (...args) => call(...args).catch((error) => error.results ?? Promise.reject(error))
+    }
     this.#log = createWriteStream(init.logFile, { flags: 'a' })
   }
 

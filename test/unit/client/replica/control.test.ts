@@ -245,12 +245,13 @@ describe('tables', () => {
       expect(stored()).toEqual(['later'])
     }))
 
-  test('warn of unknown options', () =>
+  test('reject unknown options', () =>
     run(async () => {
-      const warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
-      onTestFinished(() => warn.mockRestore())
-      await (await opened()).setTables([{ name: 'notes', filter: [] } as never], { timeoutMs: 60_000 })
-      expect(warn.mock.calls).toEqual([[expect.stringContaining('"filter"')]])
+      const set = (await opened()).setTables([{ name: 'notes', filter: [] } as never], { timeoutMs: 60_000 })
+      await expect(set).rejects.toMatchObject({
+        code: 'REQUEST_INVALID',
+        message: expect.stringContaining('"filter"'),
+      })
     }))
 })
 
