@@ -64,7 +64,15 @@ class GatewayServer extends ServerProcess {
 
   async start({ raftAddress = '' }: ClusterNode): Promise<void> {
     const peer = `/ip4/${raftAddress.replace(':', '/tcp/')}`
-    this.launch(process.execPath, [PROGRAM, 'gateway', '--addr', this.address, '--bootstrap-peers', peer])
+    this.launch(process.execPath, [
+      PROGRAM,
+      'gateway',
+      '--addr',
+      this.address,
+      '--bootstrap-peers',
+      peer,
+      '--require-auth=false',
+    ])
     await this.until('the gateway answers', async () => {
       return (await fetch(`http://${this.address}/v1/status`).catch(() => undefined))?.ok
     })

@@ -11,6 +11,10 @@ export class NumberText {
   constructor(text: string) {
     this.text = text
   }
+
+  toJSON(): object {
+    return rawJSON(this.text)
+  }
 }
 
 /**

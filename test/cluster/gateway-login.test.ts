@@ -89,7 +89,9 @@ test('gateway login - challenge, verify, whoami, refresh and logout have the doc
   })
   const other = await logIn(gateway, wallet)
   expect((await logout({ all: true }, bearer(token))).json).toEqual({ status: 'ok', revoked: 'all' })
-  expect((await ask('POST', '/v1/auth/refresh', { body: other })).status).toBe(401)
+  expect(
+    (await ask('POST', '/v1/auth/refresh', { body: { refresh_token: other.refresh_token } })).status,
+  ).toBe(401)
 })
 
 test('gateway login - mistakes get the documented errors', async () => {

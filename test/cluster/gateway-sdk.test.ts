@@ -39,11 +39,11 @@ test('cache - entries expire, and invalid ones are not stored', async () => {
   const entry = { dmap: 'ttl', key: 'short', value: 1 }
   await cache('put', { ...entry, key: 'long', ttl: '1h30m' })
   expect(await cache('put', { ...entry, ttl: '1ms' })).toMatchObject({ status: 'ok' })
-  await vi.waitUntil(async () => (await cache('get', entry)) === 404, 30_000)
+  await vi.waitUntil(async () => (await cache('get', { dmap: 'ttl', key: 'short' })) === 404, 30_000)
   const ttls = ['soon', '-1s', 5, '999999h'].map((ttl) => ({ ttl }))
   for (const bad of [...ttls, { dmap: '' }, { key: '\ud800' }, { value: null }, { value: undefined }])
     expect(await cache('put', { ...entry, ...bad }), JSON.stringify(bad)).toBe(400)
-  expect((await cache('scan', entry)).keys).toEqual(['long'])
+  expect((await cache('scan', { dmap: 'ttl' })).keys).toEqual(['long'])
 })
 
 test('cache - maps and namespaces are separate, and rights apply', async () => {
@@ -51,7 +51,7 @@ test('cache - maps and namespaces are separate, and rights apply', async () => {
   await cache('put', entry)
   expect(await cache('get', { dmap: 'a/b', key: 'c' })).toBe(404)
   const { text } = await node.identity.issue({ rights: ['read'] }, { namespace: 'other' })
-  expect(await cache('get', entry, { 'x-api-key': text })).toBe(404)
+  expect(await cache('get', { dmap: 'a', key: 'b/c' }, { 'x-api-key': text })).toBe(404)
   expect(await cache('put', entry, { 'x-api-key': text })).toBe(403)
 })
 

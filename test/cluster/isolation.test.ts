@@ -27,7 +27,7 @@ import {
   KvRequest,
 } from '../../src/wire/index.ts'
 import { FrameStream, RpcCaller } from '../../src/wire/rpc/index.ts'
-import { startGateway } from './gateway.ts'
+import { startGateway, takenBy } from './gateway.ts'
 
 const SECRET = 'tulip'
 const TABLE = 'ledger7'
@@ -388,7 +388,8 @@ test('isolation - every gateway route that belongs to a namespace', { tags: 'ci'
   const { ask } = await startGateway(() => cluster.nodes[0].node, { requireAuth: true })
   const routes = ROUTES.filter(({ access }) => access === 'owner')
   expect(routes.length).toBeGreaterThan(20)
-  for (const { path, methods } of routes) {
+  for (const route of routes) {
+    const { path, methods } = route
     for (const method of methods) {
       const asked = async (name: string) => {
         const sql = `SELECT * FROM ${name}.${TABLE}`
@@ -405,9 +406,9 @@ test('isolation - every gateway route that belongs to a namespace', { tags: 'ci'
           requests: [{ type: 'execute', stmt: { sql } }],
           batch: { steps: [{ stmt: { sql } }] },
         }
-        const url = `${path.replaceAll(/\{\w+\}/g, name)}?${new URLSearchParams(fields)}`
-        const body =
-          method === 'GET' ? {} : { body: { ...fields, ...hrana, topic: 'orders7', data_base64: '' } }
+        const taken = takenBy(route, { ...fields, ...hrana, topic: 'orders7', data_base64: '' })
+        const url = `${path.replaceAll(/\{\w+\}/g, name)}?${taken.query}`
+        const body = method === 'GET' ? {} : { body: taken.body }
         const { status, bytes } = await ask(method, url, { headers: { 'X-API-Key': betaKey.text }, ...body })
         return `${status} ${bytes.toString().replaceAll(name, '*')}`
       }

@@ -26,6 +26,7 @@ import {
   KvRequest,
   SqlMode,
 } from '../../src/wire/index.ts'
+import { takenBy } from './gateway.ts'
 import { PATIENT_READS } from './timing.ts'
 
 /** Nobody but the owner of the namespace may learn this. */
@@ -182,14 +183,15 @@ function judge(name: string, isRefused: boolean, text: string): void {
 const routes = ROUTES.filter(({ access, replies }) => access !== 'public' && !(101 in replies))
 test.each(routes.flatMap(({ methods, ...route }) => methods.map((method) => ({ ...route, method }))))(
   'row callers - $method $path',
-  async ({ method, path, needs }) => {
+  async (route) => {
+    const { method, path, needs } = route
     const needed = needs === undefined ? '' : `&${needs}=${needs === 'sql' ? encodeURIComponent(SQL) : 'x'}`
-    const url = `${node.gatewayUrl}${path.replaceAll(/\{\w+\}/g, 'x')}?state=true${needed}`
+    const url = `${node.gatewayUrl}${path.replaceAll(/\{\w+\}/g, 'x')}?${takenBy(route, { state: true }).query}${needed}`
     const file = `${node.gatewayUrl}/v1/files/letters/text?key=1`
     const { status, text } = await knock(
       path.startsWith('/v1/files/') ? file : url,
       method,
-      path === '/' ? { statements: [SQL] } : BODY,
+      path === '/' ? { statements: [SQL] } : takenBy(route, BODY).body,
     )
     const isRefused = STATEMENTS.test(path)
       ? status === 400 && text.includes('"sql_code":"denied"')

@@ -35,6 +35,7 @@ import {
 import { keepReconnecting } from './feeds.ts'
 import { embeddedReplicaReply, withHranaError } from './hrana/routes.ts'
 import { openHranaSocket } from './hrana/socket.ts'
+import { checkFields, checkNoBody, checkQuery } from './known-fields.ts'
 import type { NodeWide } from './node-wide.ts'
 import { Origins, preflightHeaders } from './origins.ts'
 import { publicFile } from './public-files.ts'
@@ -214,6 +215,8 @@ export class GatewayApplication<Services extends DataServices> implements HttpAp
       } else {
         const caller =
           open === openHranaSocket ? this.#context.authentication.anonymous : await call.identify()
+        const route = this.#table.find(path)?.routes[0]
+        if (route !== undefined && open !== openHranaSocket) checkQuery(route, call.query, caller)
         const { principal, namespace } = caller
         const options = { principal, namespace, signal: this.#lifetime.signal }
         this.#sockets.accept(upgrade, await open({ ...call, caller, options }))
@@ -347,7 +350,9 @@ export class GatewayApplication<Services extends DataServices> implements HttpAp
         ? authentication.anonymous
         : await authentication.identify(services, requestInfo)
     source.caller = caller
-    const body = route.body && parseBody(await request.body.read(), route.body, route.exactNumbers)
+    checkQuery(route, query, caller)
+    if (route.body === undefined && method !== 'GET') await checkNoBody(route, request)
+    const body = route.body && parseBody(await request.body.read(), route.body, route)
     // Authorize after reading the body, because rights may be revoked while it arrives.
     const decide = (): Decider | Promise<Decider> | undefined =>
       services && this.#parts.deciderFor(services, caller.principal, caller.namespace)
@@ -404,7 +409,11 @@ function decodePart(part: string): string {
   }
 }
 
-function parseBody(bytes: Buffer, { schema, refusal }: JsonBody, exactNumbers = false): unknown {
+function parseBody(
+  bytes: Buffer,
+  { schema, refusal }: JsonBody,
+  { exactNumbers, ignoresUnknown, query }: Pick<Route, 'exactNumbers' | 'ignoresUnknown' | 'query'>,
+): unknown {
   let document: unknown
   try {
     const text = decodeText(bytes)
@@ -412,6 +421,7 @@ function parseBody(bytes: Buffer, { schema, refusal }: JsonBody, exactNumbers = 
   } catch {
     throw invalidRequest(refusal)
   }
+  if (!ignoresUnknown) checkFields(schema, document, query)
   const parsed = schema.safeParse(document)
   if (parsed.success) return parsed.data
   throw invalidRequest(refusal)

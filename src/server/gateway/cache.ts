@@ -1,7 +1,7 @@
 /** The cache of the original network's SDK: JSON values in named maps, stored as the keys `cache/<dmap>/<key>`. */
 
 import { z } from 'zod'
-import { parseDuration } from '../../base/index.ts'
+import { parseDuration, parseJson } from '../../base/index.ts'
 import type { HttpReply } from '../http/index.ts'
 import { GatewayError, invalidRequest } from './errors.ts'
 import { matchKeys } from './key-matcher.ts'
@@ -45,6 +45,7 @@ export const CACHE_ROUTES: readonly Route[] = [
   post('/v1/cache/put', {
     summary: 'Cache a JSON value',
     body: { schema: PUT, refusal: 'dmap, key and value are required, and ttl must be a string such as 10m' },
+    exactNumbers: true,
     replies: DONE,
     handle: async ({ services, options, body: { dmap, key, value, ttl } }) => {
       if (value === undefined || value === null) throw invalidRequest('value is required')
@@ -139,7 +140,8 @@ function encode(value: unknown): Buffer {
 function decode(bytes: Uint8Array): unknown {
   const text = Buffer.from(bytes).toString()
   try {
-    return JSON.parse(text)
+    JSON.parse(text) // `parseJson` alone would ignore text after the value
+    return (parseJson(`[${text}]`) as unknown[])[0] // and round a number that stands alone
   } catch {
     return text // not JSON, so it was written through another API
   }

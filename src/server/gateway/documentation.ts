@@ -117,9 +117,11 @@ function securityOf(
   return requireAuth && access !== 'public' ? CREDENTIALS : [...CREDENTIALS, {}]
 }
 
-function describeBody({ body, rawBody }: MainRoute): Json {
+function describeBody({ body, rawBody, ignoresUnknown }: MainRoute): Json {
   if (body !== undefined) {
-    const content = { 'application/json': { schema: schemaOfBody(body) } }
+    const content = {
+      'application/json': { schema: ignoresUnknown ? schemaOfBody(body) : closed(schemaOfBody(body)) },
+    }
     return { requestBody: { required: true, content } }
   }
   if (rawBody === undefined) return {}
@@ -133,6 +135,18 @@ function schemaOfBody({ schema, needs }: JsonBody): Json {
   const properties = described.properties as Readonly<Record<string, Json>>
   const needed = needs.map((name) => [name, { ...properties[name], type: 'string', minLength: 1 }])
   return { ...described, properties: { ...properties, ...Object.fromEntries(needed) }, required: needs }
+}
+
+/** Says that objects have no other fields, as `checkFields` demands. */
+function closed(schema: Json): Json {
+  const { properties, items } = schema as {
+    readonly properties?: Record<string, Json>
+    readonly items?: Json
+  }
+  if (items !== undefined) return { ...schema, items: closed(items) }
+  if (properties === undefined) return schema
+  const fields = Object.entries(properties).map(([name, field]) => [name, closed(field)])
+  return { ...schema, properties: Object.fromEntries(fields), additionalProperties: false }
 }
 
 /** A readable summary of the fields: `{wallet, name?}` */

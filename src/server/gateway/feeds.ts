@@ -15,12 +15,13 @@ import type {
   RowValues,
   TableRow,
 } from '../../api/index.ts'
-import { DebrosError } from '../../base/index.ts'
+import { DebrosError, NumberText, parseJson } from '../../base/index.ts'
 import type { KvEntry } from '../../kv/index.ts'
 import type { SqlValue } from '../../sql/index.ts'
 import { eventTexts, type HttpReply, type HttpRequest, STREAM_HEADERS } from '../http/index.ts'
 import type { OwnResource } from './caller-rights.ts'
 import { describeError, invalidRequest } from './errors.ts'
+import { checkFields } from './known-fields.ts'
 import { flagIn, requiredIn, toBase64 } from './parameters.ts'
 import { type Call, get, type Route } from './route.ts'
 import { toJson, toParameter } from './sql/values.ts'
@@ -57,7 +58,7 @@ function feedKind<Item, Change>(given: FeedKind<Item, Change>): FeedKind {
   return given as FeedKind // the type parameters only matter inside the definition
 }
 
-const SCALAR = z.union([z.string(), z.number(), z.null()])
+const SCALAR = z.union([z.string(), z.number(), z.instanceof(NumberText), z.null()])
 /** A SQL value in JSON. BLOBs are in base64. */
 const VALUE = z.unknown()
 const ROW = z.record(z.string(), VALUE)
@@ -162,8 +163,11 @@ function listIn<T>(query: URLSearchParams, name: string, schema: z.ZodType<T>): 
   const text = query.get(name)
   if (text === null) return undefined
   try {
-    return schema.parse(JSON.parse(text))
-  } catch {
+    const list = parseJson(text)
+    checkFields(schema, list)
+    return schema.parse(list)
+  } catch (error) {
+    if (error instanceof DebrosError) throw error
     throw invalidRequest(`'${name}' has an invalid format`)
   }
 }
@@ -262,7 +266,7 @@ function routeOf(kind: FeedKind): Route {
 function positionOf({ query, request }: Call): Pick<FollowOptions, 'from' | 'state'> {
   const last = request.headers['last-event-id']
   const from = typeof last === 'string' && last !== '' ? last : query.get('from')
-  return { state: flagIn(query, 'state'), ...(from !== null && { from }) }
+  return { state: flagIn(query, 'state', { isStrict: true }), ...(from !== null && { from }) }
 }
 
 async function* framesOf(feed: Feed<unknown, unknown>, kind: FeedKind): AsyncGenerator<Uint8Array> {

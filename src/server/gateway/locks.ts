@@ -30,7 +30,8 @@ const ACQUIRE = z.object({
   wait_ms: z.int().min(0).max(WAIT_MS_MAX).default(0),
 })
 const RENEW = z.object({ name: NAME, token: TOKEN, ttl_ms: TTL.optional() })
-const RELEASE = z.object({ name: NAME, token: TOKEN })
+/** The response of an acquisition can be sent back as it is. */
+const RELEASE = RENEW
 const HELD = z.object({ name: NAME, token: TOKEN, ttl_ms: z.int() })
 
 export const LOCK_ROUTES: readonly Route[] = [

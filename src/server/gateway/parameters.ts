@@ -18,6 +18,15 @@ export function requiredIn(query: URLSearchParams, name: string): string {
   return text
 }
 
+/** Returns a member's metadata, unless parsing it may have rounded an integer: members get it as parsed. */
+export function exactMeta(meta: unknown): unknown {
+  JSON.stringify(meta, (_name, value: unknown) => {
+    if (!Number.isInteger(value) || Number.isSafeInteger(value)) return value
+    throw invalidRequest("a member's metadata cannot hold integers beyond 2^53: send them as strings")
+  })
+  return meta
+}
+
 export const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}(?:==)?|[A-Za-z0-9+/]{3}=?)?$/
 
 /** Decodes base64. If the input is invalid, throws a 400 with the message `refusal`. */

@@ -75,8 +75,10 @@ export interface Route<Body = unknown, Services = DataServices> {
   readonly summary: string
   /** More about the route, for the documentation. */
   readonly note?: string
-  /** Documents each query parameter, as a string or a schema with a description. Handlers do the validation. */
+  /** Each query parameter, as a string or a schema with a description. Others are rejected. Handlers check the values. */
   readonly query?: Readonly<Record<string, string | z.ZodType>>
+  /** Whether the route's protocol, libSQL's, lets requests have other parameters and fields. @default false */
+  readonly ignoresUnknown?: boolean
   /** The name of the required query parameter, if any. */
   readonly needs?: string
   readonly body?: JsonBody<Body>

@@ -5,6 +5,7 @@ import { parseDuration } from '../../base/index.ts'
 import { type KvOperation, OFFERS, type Offer } from '../../kv/operations/index.ts'
 import type { HttpReply } from '../http/index.ts'
 import { GatewayError, invalidRequest } from './errors.ts'
+import { checkFields } from './known-fields.ts'
 import { KEYS_LISTED, KEYS_LISTED_MAX, KV_VALUE_BYTES } from './limits.ts'
 import { fromBase64 } from './parameters.ts'
 import { type Call, json, type Route, route } from './route.ts'
@@ -146,7 +147,6 @@ const DOCUMENT = z.object({ key: z.string().optional(), value: z.unknown().optio
  * that holds both key and value.
  */
 async function readKey(call: Call): Promise<KeyRequest> {
-  checkNamespace(call)
   const given = call.query.get('key')
   const { key = '', value } = given === null ? await readDocument(call) : { key: given, value: undefined }
   if (key === '') throw invalidRequest(`missing 'key'`)
@@ -156,16 +156,13 @@ async function readKey(call: Call): Promise<KeyRequest> {
 async function readDocument(call: Call): Promise<z.output<typeof DOCUMENT>> {
   const bytes = await call.readBody()
   try {
-    return DOCUMENT.parse(JSON.parse(bytes.toString()))
-  } catch {
+    const document: unknown = JSON.parse(bytes.toString())
+    checkFields(DOCUMENT, document, { ttl: TTL })
+    return DOCUMENT.parse(document)
+  } catch (error) {
+    if (error instanceof GatewayError) throw error
     throw invalidRequest(`missing 'key'`)
   }
-}
-
-function checkNamespace({ query, caller }: Call): void {
-  const requested = query.get('namespace')
-  if (requested !== null && requested !== caller.namespace)
-    throw new GatewayError('NOT_AUTHORIZED', 403, 'namespace mismatch')
 }
 
 function ttlOf({ query }: Call): { readonly ttlMs?: number } {
@@ -213,7 +210,6 @@ async function exists(call: Call): Promise<HttpReply> {
 }
 
 async function list(call: Call): Promise<HttpReply> {
-  checkNamespace(call)
   const { query, services, options } = call
   const prefix = Buffer.from(query.get('prefix') ?? '')
   const requested = Number(query.get('limit') ?? KEYS_LISTED)

@@ -18,10 +18,10 @@ interface SentCredentials {
 /** Authentication schemes used between browsers and proxies. They are not meant for this server. */
 const FOREIGN = /^(?:digest|negotiate|ntlm)\b/i
 
-const PARAMETERS = ['api_key', 'token', 'jwt']
+export const CREDENTIAL_PARAMETERS = ['api_key', 'token', 'jwt']
 
 export function hasCredentialInUrl(query: URLSearchParams): boolean {
-  return PARAMETERS.some((name) => query.has(name))
+  return CREDENTIAL_PARAMETERS.some((name) => query.has(name))
 }
 
 /**
@@ -36,7 +36,7 @@ export function readCredentials(headers: IncomingHttpHeaders, query?: URLSearchP
     String(header ?? '').trim(),
     // With an unknown scheme, the whole header is treated as an API key, which then fails to authenticate.
     isBasic || FOREIGN.test(authorization) ? '' : authorization.replace(/^(?:bearer|apikey)(?: +|$)/i, ''),
-    ...PARAMETERS.map((name) => query?.get(name) ?? ''),
+    ...CREDENTIAL_PARAMETERS.map((name) => query?.get(name) ?? ''),
   ].filter((text) => text !== '')
   return {
     token: texts.find(isToken),

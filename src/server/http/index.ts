@@ -1,6 +1,6 @@
 export { BodyRefused, checkBodySize, TOO_MUCH_DATA } from './body.ts'
 export { requestAborted } from './connections.ts'
-export { hasCredentialInUrl, readBasicAuth, readCredentials } from './credentials.ts'
+export { CREDENTIAL_PARAMETERS, hasCredentialInUrl, readBasicAuth, readCredentials } from './credentials.ts'
 export { BUCKETS_SECONDS, CALLER_LEFT, sumOfMetrics } from './http-metrics.ts'
 export { HOP_BY_HOP, type IncomingRequest, type OutgoingResponse } from './messages.ts'
 export { checkHost, checkOrigin, hostOf } from './origin.ts'

@@ -186,7 +186,7 @@ function* socketProbes(at: Addresses, holder: Holder) {
   ]
   for (const [path, variant, messages] of sockets) {
     const ask = (exchange: Exchange) => {
-      const url = `${at.gateway}${path}?topic=secrets&namespace=${holder.namespace}`
+      const url = `${at.gateway}${path}${path === '/v1/pubsub/ws' ? '?topic=secrets' : ''}`
       const socket = new WebSocket(url, path === '/' ? 'hrana2' : [], { headers: headersOf(holder) })
       let unanswered = messages.length
       exchange.signal.addEventListener('abort', () => socket.terminate())

@@ -66,7 +66,7 @@ export async function* overSockets(url: string, outsider: Outsider): Results {
   for (const path of SOCKET_PATHS.keys()) {
     const messages = SOCKET_MESSAGES[path](outsider.apiKey ?? outsider.accessToken)
     const socket = new WebSocket(
-      `${url}${path}?topic=secrets&namespace=${outsider.namespace}`,
+      `${url}${path}${path === '/v1/pubsub/ws' ? '?topic=secrets' : ''}`,
       path === '/' ? 'hrana2' : [],
       { headers: headersOf(outsider) },
     )

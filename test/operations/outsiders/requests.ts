@@ -77,10 +77,11 @@ export function apiRequests() {
 
 /** `parts` has values for the parameters in paths. */
 export function gatewayRequests(namespace: string, parts = {}) {
-  return ROUTES.flatMap(({ path, methods, needs, body, rawBody }) => {
+  return ROUTES.flatMap(({ path, methods, needs, body, rawBody, query: known = {} }) => {
+    // An unknown parameter would be rejected before any right is checked.
     const query = new URLSearchParams({
-      namespace,
-      state: 'true',
+      ...('namespace' in known && { namespace }),
+      ...('state' in known && { state: 'true' }),
       ...(needs && { [needs]: FIELDS[needs] ?? 'secrets' }),
     })
     return methods.map((method) => ({

@@ -63,7 +63,7 @@ export const HRANA_ROUTES: readonly Route[] = [
     replies: { 200: 'application/x-ndjson' },
     handle: runCursor,
   }),
-]
+].map((route) => ({ ...route, ignoresUnknown: true }))
 
 const NO_EMBEDDED_REPLICAS =
   'debros does not support embedded replicas (syncUrl): connect with url, or use its offline sync'

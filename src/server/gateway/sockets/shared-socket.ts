@@ -12,8 +12,9 @@ import type { TopicReader } from '../../renewable-subscription.ts'
 import type { GatewayCaller } from '../authentication.ts'
 import { describeError, GatewayError, invalidRequest, notConnected } from '../errors.ts'
 import { eventText, FEED_KINDS, type FeedKind } from '../feeds.ts'
+import { checkFields } from '../known-fields.ts'
 import { SOCKET_SUBSCRIPTIONS } from '../limits.ts'
-import { fromBase64 } from '../parameters.ts'
+import { exactMeta, fromBase64 } from '../parameters.ts'
 import type { OpenedSocket, SocketCall, SocketConnection } from './connection.ts'
 import { envelopeOf } from './format.ts'
 
@@ -88,10 +89,20 @@ function idIn({ id }: Document): string | undefined {
 function parseRequest(document: Document): TopicRequest | FeedRequest {
   const { op } = document
   const parsed = (op === 'subscribe' && 'what' in document ? FEED_REQUEST : REQUEST).safeParse(document)
-  if (parsed.success) return parsed.data
+  if (parsed.success) {
+    checkFields(schemaOf(parsed.data), document)
+    return parsed.data
+  }
   const expected = typeof op === 'string' && Object.hasOwn(EXPECTED, op) ? EXPECTED[op] : undefined
   const text = expected ?? `{op: ${Object.keys(EXPECTED).join(' | ')}, id, ...}`
   throw invalidRequest(`expected ${text}`)
+}
+
+function schemaOf(request: TopicRequest | FeedRequest): z.ZodType {
+  if (!('what' in request))
+    return REQUEST.options.find(({ shape }) => shape.op.value === request.op) ?? REQUEST
+  const names = Object.keys(FEED_KINDS[request.what]?.query ?? {})
+  return FEED_REQUEST.extend(Object.fromEntries(names.map((name) => [name, z.string()])))
 }
 
 /** How long before its credential expires a client is reminded to renew it. */
@@ -190,7 +201,12 @@ class SharedSocket {
   async #subscribe(request: Extract<TopicRequest, { op: 'subscribe' }>): Promise<void> {
     const { id, topic, since, presence = false, member, from } = request
     this.#checkRoom(id)
-    const options = { ...this.#options, presence, from, ...(member && { member }) }
+    const options = {
+      ...this.#options,
+      presence,
+      from,
+      ...(member && { member: { ...member, meta: exactMeta(member.meta) } }),
+    }
     const source = await this.#call.gateway.subscribe(topic, options)
     if (!this.#connection.isOpen) {
       await source.close()

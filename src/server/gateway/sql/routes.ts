@@ -19,36 +19,29 @@ const applied = new WeakSet<Call>()
 
 const MOUNTS = ['/v1/rqlite', '/v1/db']
 
-/**
- * Rejects a `caller` field, which the client library uses to run a query as a given user. If the field were silently
- * ignored, the query would return all rows instead of only that user's.
- */
-const caller = z.never().optional()
-
-const STATEMENT = z.object({ sql: z.string().min(1), args: ARGS, caller })
+const STATEMENT = z.object({ sql: z.string().min(1), args: ARGS })
 const ITEM = z.record(z.string(), z.unknown())
 const ITEMS = z.object({ items: z.array(ITEM), count: z.int() })
 const ROWS = ITEMS.extend({ columns: z.array(z.string()), rows: z.array(z.array(z.unknown())) })
 const CHANGES = z.object({ rows_affected: z.int(), last_insert_id: z.int() })
 
 const FIND = PARTS.extend({
-  caller,
   table: z.string().min(1),
   criteria: z.record(z.string(), VALUE).nullish(),
-  options: PARTS.nullish(),
+  options: PARTS.extend({ where: WHERE.nullish() }).nullish(),
 })
 
 const SELECT = PARTS.extend({
-  caller,
   table: z.string().min(1),
   alias: z.string().nullish(),
   where: WHERE.nullish(),
   one: z.boolean().nullish(),
 })
 
+const FILLED = { type: 'array', minItems: 1 }
+
 const TRANSACTION = z
   .object({
-    caller,
     ops: z.array(STATEMENT.extend({ kind: z.enum(['exec', 'query']) })).nullish(),
     statements: z.array(z.string().min(1)).nullish(),
     return_results: z.boolean().nullish(),
@@ -58,8 +51,13 @@ const TRANSACTION = z
       .describe('For durable topics: published only if the transaction commits'),
   })
   .meta({
-    // At least one of these lists must be non-empty.
-    not: { properties: { ops: { maxItems: 0 }, statements: { maxItems: 0 }, messages: { maxItems: 0 } } },
+    // At least one of these lists must be non-empty, but not both of the first two.
+    not: {
+      anyOf: [
+        { properties: { ops: { maxItems: 0 }, statements: { maxItems: 0 }, messages: { maxItems: 0 } } },
+        { properties: { ops: FILLED, statements: FILLED }, required: ['ops', 'statements'] },
+      ],
+    },
   })
 
 const COLUMN = z.object({
@@ -201,7 +199,9 @@ function statementOf({ sql, args }: Pick<z.output<typeof STATEMENT>, 'sql' | 'ar
 
 function findOf({ table, criteria, options, ...parts }: z.output<typeof FIND>, limit?: number): SqlStatement {
   const all = { ...parts, ...options, ...(limit !== undefined && { limit }) }
-  return selectOf(quoted(table), criteriaOf(criteria ?? {}), all)
+  const conditions = [criteriaOf(criteria ?? {}), whereOf(options?.where ?? [])].filter(({ text }) => text)
+  const text = conditions.map((one) => `(${one.text})`).join(' AND ')
+  return selectOf(quoted(table), { text, values: conditions.flatMap(({ values }) => values) }, all)
 }
 
 async function run(call: Call, statement: SqlStatement): Promise<SqlResult | undefined> {
@@ -244,6 +244,8 @@ async function runTransaction(call: Call<z.output<typeof TRANSACTION>>): Promise
   const messages = (call.body.messages ?? []).map(({ topic, data_base64: text }) => {
     return { topic, data: fromBase64(text) }
   })
+  if (ops?.length && statements?.length)
+    throw invalidRequest('invalid body: give ops or statements, not both')
   const all = ops?.length ? ops : (statements ?? []).map((sql) => ({ kind: 'exec' as const, sql, args: [] }))
   if (all.length === 0 && messages.length === 0) throw invalidRequest('invalid body: there are no statements')
   const writes = all.every(({ kind }) => kind === 'exec')
