@@ -12,9 +12,9 @@ import released from './keys-0.3.0.json' with { type: 'json' }
 
 const WAIT = { timeout: 60_000 }
 
-async function start() {
+async function start(options = {}) {
   const authorizer = createAuthorizer('[{"username": "ops", "password": "secret", "perms": ["all"]}]')
-  const cluster = await startCluster({ nodes: 1, authorizer })
+  const cluster = await startCluster({ nodes: 1, authorizer, ...options })
   onTestFinished(() => cluster.close())
   const connect = (config = {}) => {
     const client = newClient({
@@ -43,7 +43,7 @@ async function start() {
 test('setup keeps the rooms of 0.3.0, and ends the rights that its first wallet gave out', {
   tags: 'ci',
 }, async () => {
-  const { person, operator } = await start()
+  const { person, operator } = await start({ requireWalletGrant: false }) // as 0.3.0 had it
   const [anna, bert, carl] = [person(1), person(2), person(3)]
   await expect(anna.session.start()).rejects.toThrow('anchat --setup')
   await anna.client.logins().grant('*', ['read', 'write', 'publish', 'subscribe'])
