@@ -92,8 +92,8 @@ export const WITHDRAWALS: readonly Bug[] = [
         ],
         caughtBy: [
           unit(
-            'cluster/missed-keep',
-            'missed keep - a cut-off leader neither acknowledges nor delivers a message',
+            'unit/pubsub/durable/topics-lease',
+            'topics lease - has expired on an unreachable member when keep returns',
           ),
         ],
       },

@@ -17,7 +17,7 @@ function node(state = {}, { resumed = true } = {}) {
   const components = {
     consensus,
     router: { attempt: (run) => run() },
-    rpc: { handle: () => {} },
+    rpc: { handle: () => {}, call: () => Promise.reject(new Error('cut off')) },
     kv: { streams: { hasAny: (namespace) => namespace === 'used' } },
   }
   const lease = new TopicsLease(components as never, { peerId: 'self' })
@@ -81,4 +81,16 @@ test('topics lease - a restarted node waits for its own log, and not for a quoru
   replayed.resolve()
   await published
   expect([sent, reads]).toEqual([['a'], []])
+})
+
+test('topics lease - has expired on an unreachable member when keep returns', async () => {
+  vi.useRealTimers()
+  const [away, keeper] = [node(), node({ config: { members: [{ peerId: 'self' }, { peerId: 'away' }] } })]
+  const published = away.publish('a')
+  away.reads.shift()?.()
+  await published
+  const invalidated = keeper.lease.invalidate()
+  keeper.reads.shift()?.()
+  await invalidated
+  expect(away.lease.mustHold('used')).toBe(true)
 })
