@@ -1,7 +1,7 @@
 /** Gives the samples' cluster an app. */
 import assert from 'node:assert'
 import { execFile } from 'node:child_process'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { promisify } from 'node:util'
 import { devPortsOf } from '../../src/cli/deploy/project.ts'
 
@@ -26,4 +26,6 @@ export async function deployApp(): Promise<void> {
   // Only curl is given the user, as the manual says. Commands must find it.
   writeFileSync('.curlrc', `user = ${readFileSync('data/dev/node1/operator.user', 'utf8')}`)
   process.env.CURL_HOME = process.cwd()
+  // The operating manual is for a node's machine. In a project's folder, commands would use another namespace than curl.
+  rmSync('debros.json')
 }
