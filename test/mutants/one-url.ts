@@ -5,7 +5,7 @@ const SERVER = 'src/server/client-protocol/client-server.ts'
 export const ONE_URL_BUGS: readonly Bug[] = [
   {
     id: 'R79',
-    title: 'a gateway gives strangers what only its own machine should have',
+    title: 'another machine or cluster gets what only this one should have',
     mutants: [
       {
         what: 'a client behind a local proxy counts as local',
@@ -19,6 +19,26 @@ export const ONE_URL_BUGS: readonly Bug[] = [
           unit(
             'unit/server/gateway/public-files',
             'hidden files and those outside the directory stay private',
+          ),
+        ],
+      },
+      {
+        what: 'a deploy key crosses the network unencrypted',
+        edits: [edit('src/cli/connect/plain-http.ts', 'isIPv4(hostname) ?', '/^\\d/.test(hostname) ?')],
+        caughtBy: [
+          unit(
+            'unit/cli/connect/plain-http',
+            'a deploy key - goes over plain HTTP only to this machine, or with --allow-http',
+          ),
+        ],
+      },
+      {
+        what: "a restore uses an advertised API that is another cluster's",
+        edits: [edit('src/cli/http/find-api.ts', '=== clusterId ?', '!== undefined ?')],
+        caughtBy: [
+          unit(
+            'cluster/which-cluster',
+            'an advertised or local API is used only if it has the id of the named cluster',
           ),
         ],
       },
