@@ -1,10 +1,12 @@
 /** Commands act on the cluster and the namespace that the user means, or on none. */
 import { statSync, writeFileSync } from 'node:fs'
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { newClient } from '../../src/client/index.ts'
 import { RemoteNetwork } from '../../src/client/services/network-info.ts'
 import { createNode, type DebrosNode, MemoryDataDir } from '../../src/index.ts'
 import { debrosWith } from '../unit/cli/fake-io.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
+import { ethereumWallet } from '../wallets.ts'
 
 // Stands in for the default ports, where a developer's cluster can listen.
 const here = vi.hoisted(() => ({ apis: [], peers: [] }))
@@ -124,6 +126,19 @@ test('a suggested command names the cluster that a variable has led to', async (
   expect((await debros('restore named.db', NAMES.BOOTSTRAP_PEERS())).error).toContain(
     `debros backup FILE --api ${named.apiUrl}`,
   )
+})
+
+test("nobody gets access to a namespace that a stranger's wallet has claimed, until that owner is confirmed", async () => {
+  await using node = await createNode({ dataDir: new MemoryDataDir(), requireWalletGrant: false })
+  await using stranger = newClient({ appName: 'shop', bootstrapPeers: [node.multiaddrs[0]] })
+  await stranger.logIn(ethereumWallet())
+  const inShop = (line) => debros(`${line} --namespace shop --peers ${node.multiaddrs[0]}`)
+  const claimed = { code: 1, out: '', error: expect.stringContaining('has claimed') }
+  expect(await inShop('grant acme:* rows')).toMatchObject(claimed)
+  const refused = await inShop('key issue')
+  expect(refused).toMatchObject(claimed)
+  expect((await inShop(/"debros (grant \S+ admin)/.exec(refused.error)[1])).code).toBe(0)
+  expect((await inShop('key issue')).code).toBe(0)
 })
 
 test('only their owner can read the files with data that commands write', async () => {

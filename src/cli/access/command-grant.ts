@@ -1,6 +1,6 @@
 /** `debros grant`: the rights of wallets and end users in a namespace. */
 import { RIGHTS } from '../../api/access/index.ts'
-import { DebrosError, errorMessage, hasErrorCode } from '../../base/index.ts'
+import { DebrosError, hasErrorCode } from '../../base/index.ts'
 import type { Right } from '../../client/index.ts'
 import type { CommandContext } from '../command-context.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
@@ -36,10 +36,10 @@ export function addGrantCommand(context: CommandContext): void {
     }
     // The cast is unchecked, because the node validates the names of rights.
     const given = rights.flatMap((right) => right.split(',')).filter((right) => right !== NOTHING) as Right[]
+    if (given.length > 0) await checkUnclaimed(call, who)
     await call.client.logins().grant(who, given)
     const shown = given.length === 0 ? 'nothing' : given.join(', ')
     call.io.out(call.json ? JSON.stringify({ who, rights: given }) : `${visible(who)} may: ${shown}`)
-    await warnOfClaim(call)
   })
 }
 
@@ -50,12 +50,16 @@ async function list({ client, json, io }: CommandCall<object>): Promise<void> {
   else io.out(rows.length === 0 ? 'This namespace has no grants.' : formatTable(['WHO', 'RIGHTS'], rows))
 }
 
-/** Warns an operator who hands out access to a namespace that a stranger's wallet may own. */
-export async function warnOfClaim({ client, io }: CommandCall<object>): Promise<void> {
+/**
+ * Throws `NAMESPACE_CLAIMED` if a stranger's wallet owns the namespace, and so could read what `grantee` stores there. A grant
+ * to that wallet itself passes, because it is how an operator confirms the owner.
+ */
+export async function checkUnclaimed({ client }: CommandCall<object>, grantee?: string): Promise<void> {
   try {
     await client.logins().reserve()
   } catch (error) {
-    // The command has succeeded, whatever else fails here.
-    if (hasErrorCode(error, 'NAMESPACE_CLAIMED')) io.error(`warning: ${errorMessage(error)}`)
+    if (!hasErrorCode(error, 'NAMESPACE_CLAIMED') || grantee === undefined) throw error
+    const { owner = '' } = await client.namespaces().show(client.config().namespace)
+    if (owner.replace(/^wallet:/, '').toLowerCase() !== grantee.toLowerCase()) throw error
   }
 }

@@ -13,7 +13,7 @@ import { prettyJson } from '../io.ts'
 import { durationOption, timeoutMs } from '../option-values.ts'
 import { visible } from '../terminal/display.ts'
 import { formatTable } from '../terminal/table.ts'
-import { warnOfClaim } from './command-grant.ts'
+import { checkUnclaimed } from './command-grant.ts'
 
 const DAY_MS = 86_400_000
 
@@ -68,8 +68,8 @@ export function addKeyCommand(context: CommandContext): void {
     .option('--tables <patterns>', 'with --keys or --topics: * also allows the SQL database', commaList)
     .option('--expires <duration>', 'validity period (default: until revoked)', timeoutMs)
   onCluster(out(issue), context, async (call: CommandCall<IssueOptions>) => {
+    await checkUnclaimed(call)
     await issueAndPrint(call, () => call.client.keys().issue(keyInit(call.options)))
-    await warnOfClaim(call)
   })
 
   const list = add('list', 'Lists the API keys of the namespace, newest first.')
