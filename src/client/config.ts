@@ -1,5 +1,6 @@
 /** How a client finds and authenticates to the cluster. */
 import { platform } from '#platform'
+import { splitWalletKey } from '../api/index.ts'
 import { checkNamespace, DebrosError, tcpMultiaddr } from '../base/index.ts'
 import { visitedNamespace } from '../sql/portable/index.ts'
 import { ClientHello } from '../wire/index.ts'
@@ -99,12 +100,15 @@ export function jwtClaimsOf(accessToken: string): Readonly<Record<string, unknow
 }
 
 /**
- * A string that identifies whom the credential belongs to: an anonymous visitor, or an end user of a login provider.
- * Undefined for credentials issued by the cluster itself.
+ * A string that identifies whom the credential belongs to: an anonymous visitor, a wallet, or an end user of a login
+ * provider. Undefined for other API keys and their tokens, because a rotation replaces those.
  */
 export function personOf({ apiKey = '', accessToken = '' }: ClientCredential): string | undefined {
   if (visitedNamespace(apiKey) !== undefined) return apiKey
   const { iss, sub } = jwtClaimsOf(accessToken) ?? {}
+  const isOfWallet = iss === 'debros-gateway' && typeof sub === 'string' && !sub.startsWith('ak_')
+  const wallet = isOfWallet ? sub : splitWalletKey(apiKey)?.address
+  if (wallet !== undefined) return wallet.toLowerCase().replace(/^0x/, '')
   // Strip the scheme, because Google's tokens give the issuer both with and without it.
   return typeof iss === 'string' && iss !== 'debros-gateway'
     ? `${iss.replace('https://', '')} ${sub}`
