@@ -73,11 +73,10 @@ const GATEWAY_OPTIONS: Known<keyof GatewayOptions> = known(
 )
 
 function checkNodeOptions(options: NodeOptions): void {
-  const code = 'NODE_INIT_INVALID'
   const settings = known(Object.keys(defaultOptions('node')).join(' '))
-  checkOptions(options, new Map([...settings, ...NODE_OPTIONS]), 'createNode()', { code })
-  checkOptions(options.http, HTTP_OPTIONS, "createNode()'s http", { code })
-  checkOptions(options.gateway, GATEWAY_OPTIONS, "createNode()'s gateway", { code })
+  checkOptions(options, new Map([...settings, ...NODE_OPTIONS]), 'createNode()')
+  checkOptions(options.http, HTTP_OPTIONS, "createNode()'s http")
+  checkOptions(options.gateway, GATEWAY_OPTIONS, "createNode()'s gateway")
 }
 
 /** Starts a node. {@link NodeInit} lists its options. */

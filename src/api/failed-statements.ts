@@ -9,20 +9,9 @@ import type { DatabaseResponse, DatabaseService, MessageOptions, WriteOptions } 
 /** The `SQL_FAILED` of `execute` and `request`. It describes the first statement that failed. */
 export class StatementsError extends DebrosError implements DatabaseResponse {
   /** One for each statement that ran. Without `transaction`, those after a failed one run too. */
-  readonly results: readonly SqlResult[]
-  readonly raftIndex: number | undefined
-  readonly servedBy: string
-
-  constructor(
-    { message, details }: SqlFailure,
-    outcome: 'not-applied' | 'unknown',
-    response: DatabaseResponse,
-  ) {
-    super('SQL_FAILED', message, { details, outcome })
-    this.results = response.results
-    this.raftIndex = response.raftIndex
-    this.servedBy = response.servedBy
-  }
+  declare readonly results: readonly SqlResult[]
+  declare readonly raftIndex: number | undefined
+  declare readonly servedBy: string
 }
 
 /** The first failure among the results, and what it means for the whole request. */
@@ -49,8 +38,9 @@ export function rejectingFailures<Service extends Pick<DatabaseService, 'execute
     service[name] = async (statements, options) => {
       const response = await call(statements, options)
       const failure = failureIn(response.results, options)
-      if (failure !== undefined) throw new StatementsError(...failure, response)
-      return response
+      if (failure === undefined) return response
+      const [{ message, details }, outcome] = failure
+      throw Object.assign(new StatementsError('SQL_FAILED', message, { details, outcome }), response)
     }
   }
   return service

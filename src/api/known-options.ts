@@ -23,6 +23,7 @@ type Words<Text> = Text extends `${infer First} ${infer Rest}`
 /**
  * Parses names that are separated by blanks. `!` marks an option that narrows what a call may do or reach. It must not
  * be undefined or null, because that is usually a failed lookup, such as the user of a request without a session.
+ * @__NO_SIDE_EFFECTS__
  */
 export function known<const Text extends string>(text: Text): Known<Words<Text>> {
   return new Map(text.split(' ').map((word) => [word.replace('!', ''), word.endsWith('!')]))
@@ -30,25 +31,20 @@ export function known<const Text extends string>(text: Text): Known<Words<Text>>
 
 export const CALL = 'signal timeoutMs namespace!'
 
-/** Throws `code` unless all options are known. `what` names their receiver, such as `put()`. */
-export function checkOptions(
-  options: unknown,
-  names: Names,
-  what: string,
-  { code = 'REQUEST_INVALID', more }: { readonly code?: string; readonly more?: Names } = {},
-): void {
+/** Throws `REQUEST_INVALID` unless all options are known. `what` names their receiver, such as `put()`. */
+export function checkOptions(options: unknown, names: Names, what: string, more?: Names): void {
   if (options === undefined || options === null) return
   if (typeof options !== 'object')
-    throw new DebrosError(code, `${what} takes its options as an object, not as a ${typeof options}`)
+    throw invalid(`${what} takes its options as an object, not as a ${typeof options}`)
   if (HAS_OTHER_OPTIONS in options) return
   for (const name of Object.keys(options)) {
     const needsValue = names.get(name) ?? more?.get(name)
     if (needsValue === undefined)
-      throw new DebrosError(code, `${what} has no option "${name}"; ${adviceFor(name, [...names.keys()])}`)
+      throw invalid(`${what} has no option "${name}"; ${adviceFor(name, [...names.keys()])}`)
     const value: unknown = needsValue && Reflect.get(options, name)
     if (value !== undefined && value !== null) continue
     const advice = 'give it a value, or leave it out if you mean no such restriction'
-    throw new DebrosError(code, `the option "${name}" of ${what} is ${value}; ${advice}`)
+    throw invalid(`the option "${name}" of ${what} is ${value}; ${advice}`)
   }
 }
 
@@ -132,12 +128,12 @@ function checkArguments(
 ): void {
   const count = parameters.length
   if (args[count] !== undefined && count > 0)
-    throw new DebrosError('REQUEST_INVALID', `${what} takes its options as argument ${count}, and no more`)
+    throw invalid(`${what} takes its options as argument ${count}, and no more`)
   for (let at = 0; at < count; at++) {
     const names = parameters[at]
     if (names === undefined || args[at] === undefined) continue
     if (names === PARAMETERS) checkParameters(args[at - 1], args[at], parameters[at + 1], what)
-    else checkOptions(args[at], names, what, { more: at === count - 1 ? more : undefined })
+    else checkOptions(args[at], names, what, at === count - 1 ? more : undefined)
   }
 }
 
@@ -149,6 +145,10 @@ function checkParameters(statement: unknown, given: unknown, options: AnyParamet
   for (const name of Object.keys(given)) {
     if (!options.has(name) || new RegExp(`[:@$]${name}\\b`).test(sql)) continue
     const advice = `options come after the parameters: ${what.slice(0, -1)}sql, [], { ${name} })`
-    throw new DebrosError('REQUEST_INVALID', `the statement has no parameter "${name}"; ${advice}`)
+    throw invalid(`the statement has no parameter "${name}"; ${advice}`)
   }
+}
+
+function invalid(message: string): DebrosError {
+  return new DebrosError('REQUEST_INVALID', message)
 }

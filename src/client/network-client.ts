@@ -235,7 +235,7 @@ class StreamClient implements NetworkClient {
   #pubsub: RemotePubSub | undefined
 
   constructor(config: ClientConfig & TimingOption) {
-    checkOptions(config, CONFIG_OPTIONS, 'newClient()', { code: 'CLIENT_CONFIG_INVALID' })
+    checkOptions(config, CONFIG_OPTIONS, 'newClient()')
     if (config.getAccessToken === undefined) checkToken(config)
     this.#onStatus = config.onStatus ?? warnOfNoLeader
     this.#config = resolveClientConfig(config)

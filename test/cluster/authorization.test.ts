@@ -195,7 +195,9 @@ test("a node's own requests - are trusted, as the node is", async () => {
     outcome: 'not-applied',
     retryable: false,
   })
-  await expect(follower.database.query(['SELECT 1 FROM t'], stranger)).rejects.toMatchObject({
+  await expect(
+    follower.database.query(['SELECT 1 FROM t'], { ...stranger, level: 'weak' }),
+  ).rejects.toMatchObject({
     code: 'NOT_AUTHORIZED',
   })
 })

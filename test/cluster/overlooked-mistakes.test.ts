@@ -97,10 +97,10 @@ test('clients and nodes reject an unknown setting', async () => {
     () => createDatabaseClient({ urls: ['http://127.0.0.1:1'], timeout: 1 }),
     () => createClusterClient({ url: 'http://127.0.0.1:1', credential: {} }),
   ])
-    expect(create).toThrow(expect.objectContaining(invalid('did you mean', 'CLIENT_CONFIG_INVALID')))
+    expect(create).toThrow(expect.objectContaining(invalid('did you mean')))
   for (const options of [{ authoriser: {} }, { gateway: { allowedOrigin: [] } }, { http: { tsl: {} } }])
     await expect(createNode({ dataDir: new MemoryDataDir(), ...options })).rejects.toMatchObject(
-      invalid('did you mean', 'NODE_INIT_INVALID'),
+      invalid('did you mean'),
     )
 })
 

@@ -26,6 +26,7 @@ import {
   KvRequest,
   SqlMode,
 } from '../../src/wire/index.ts'
+import { forServers } from './for-servers.ts'
 import { takenBy } from './gateway.ts'
 import { PATIENT_READS } from './timing.ts'
 
@@ -257,7 +258,7 @@ test.each([...CLIENT_METHODS])('row callers - clients: %s', async (name, method)
     hold: () => () => {},
   }
   const request = REQUESTS[name]?.() ?? new Uint8Array()
-  const components = { services: node, peerId: '', version: '', host: '127.0.0.1' }
+  const components = { services: forServers(node), peerId: '', version: '', host: '127.0.0.1' }
   const outcome = await method(components, request, call)
     .then(textOf)
     .catch((error) => error)

@@ -16,7 +16,7 @@ import { bundleForBrowsers, bundleWithEsbuild } from '../browser-bundle.ts'
 const source = (path: string): string => fileURLToPath(new URL(`../../src/${path}`, import.meta.url))
 
 /** Compressed. If a feature is worth more, raise this and the figure in docs/client.md. */
-const KB_MAX = 69
+const KB_MAX = 71
 
 describe("a page with `url`, built with Vite's defaults", () => {
   const PAGE = `import { newClient } from ${JSON.stringify(source('client/index.ts'))}

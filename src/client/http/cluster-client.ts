@@ -60,7 +60,7 @@ export interface ClusterClient {
 const INIT_OPTIONS: Known<keyof ClusterClientInit> = known('url timeoutMs credentials fetch')
 
 export function createClusterClient(init: ClusterClientInit): ClusterClient {
-  checkOptions(init, INIT_OPTIONS, 'createClusterClient()', { code: 'CLIENT_CONFIG_INVALID' })
+  checkOptions(init, INIT_OPTIONS, 'createClusterClient()')
   return new HttpClusterClient(init)
 }
 

@@ -164,7 +164,7 @@ interface Call {
 }
 
 export function createDatabaseClient(init: DatabaseClientInit): DatabaseClient {
-  checkOptions(init, INIT_OPTIONS, 'createDatabaseClient()', { code: 'CLIENT_CONFIG_INVALID' })
+  checkOptions(init, INIT_OPTIONS, 'createDatabaseClient()')
   return checkingOptions(new HttpDatabaseClient(init), METHOD_OPTIONS)
 }
 
