@@ -4,7 +4,7 @@ import type { ReplayEvent, TopicMemberInit } from '../../../api/index.ts'
 import { DebrosError, errorMessage } from '../../../base/index.ts'
 import type { TopicReader } from '../../renewable-subscription.ts'
 import { invalidRequest } from '../errors.ts'
-import { flagIn, requiredIn } from '../parameters.ts'
+import { exactMeta, flagIn, requiredIn } from '../parameters.ts'
 import {
   FAILED,
   NOT_ALLOWED,
@@ -47,9 +47,9 @@ function memberIn(query: URLSearchParams): TopicMemberInit | undefined {
   const meta = query.get('member_meta')
   if (meta === null || meta === '') return { id }
   try {
-    return { id, meta: JSON.parse(meta) }
-  } catch {
-    throw invalidRequest(`'member_meta' is not JSON`)
+    return { id, meta: exactMeta(JSON.parse(meta)) }
+  } catch (error) {
+    throw error instanceof SyntaxError ? invalidRequest(`'member_meta' is not JSON`) : error
   }
 }
 
