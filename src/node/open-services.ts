@@ -428,6 +428,7 @@ function createCluster(
       proxy: network.proxy,
       dbAppliedIndex,
       backups,
+      checkups: (signal) => cluster.checkups({ signal }),
       changedIndex: () => stateMachine.requests.last,
       clusterSecret: () => clusterSecret.value,
       logger: init.logger.child({ component: 'OUTBOUND' }),

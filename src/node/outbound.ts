@@ -1,6 +1,6 @@
 /** A node's background traffic to external systems: automatic backups, automatic restore and CDC. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { BackupState, ClusterService, DatabaseService, OutboundStatus } from '../api/index.ts'
+import type { BackupState, Checkup, ClusterService, DatabaseService, OutboundStatus } from '../api/index.ts'
 import {
   AutoBackup,
   type AutoBackupConfig,
@@ -16,7 +16,7 @@ import {
   restoreOnce,
   withSuffix,
 } from '../backup/index.ts'
-import { Counters, formatDuration, isNamespace, type Logger } from '../base/index.ts'
+import { Counters, DebrosError, formatDuration, isNamespace, type Logger } from '../base/index.ts'
 import type { SocksProxy } from '../base/proxy/index.ts'
 import { type Command, type Consensus, DEFAULT_TIMEOUT_MS, encodeCommand } from '../cluster/index.ts'
 import {
@@ -27,6 +27,7 @@ import {
   openChangeEndpoint,
 } from '../feeds/index.ts'
 import { type ChangePage, createSqlScratch, type SqlMachine } from '../sql/index.ts'
+import { BackupStandIn } from './backup-stand-in.ts'
 
 interface OutboundComponents {
   readonly consensus: Consensus
@@ -35,6 +36,7 @@ interface OutboundComponents {
   readonly dbAppliedIndex: () => number
   /** Backs up and restores the whole cluster. */
   readonly backups: Pick<ClusterService, 'backup' | 'restore'>
+  readonly checkups: (signal: AbortSignal) => Promise<readonly Checkup[]>
   /** Index of the last log entry that has changed anything. */
   readonly changedIndex: () => number
   /** Returns the cluster secret, or undefined if this node has none or the secret is public. */
@@ -74,6 +76,7 @@ export class Outbound {
   readonly #backup: AutoBackup | undefined
   /** Backs up the whole cluster. */
   readonly #fullBackup: AutoBackup | undefined
+  readonly #standIn: BackupStandIn | undefined
   #changes: ChangeSender | ChangeSwitch | undefined
   #endpoint: string | undefined
   #captured: Omit<ChangePage, 'messages'> = {
@@ -95,8 +98,13 @@ export class Outbound {
     if (autoBackup === undefined) return
     const { full = false, recipients = [] } = autoBackup
     const isFull = full && (hasSecret || recipients.length > 0)
-    // Without a key, there is no full backup to replace it.
-    if (autoBackup.sqlite !== false || !isFull) this.#backup = this.#createBackup(autoBackup, { isFull })
+    if (autoBackup.sqlite === false && !isFull) {
+      const why =
+        'the automatic backup has "sqlite": false, but this node has no key to encrypt a full backup'
+      throw new DebrosError('SERVICE_CONFIG_INVALID', `${why}; set a cluster secret, or "recipients"`)
+    }
+    this.#standIn = new BackupStandIn(components, { nodeId: init.nodeId, intervalMs: autoBackup.intervalMs })
+    if (autoBackup.sqlite !== false) this.#backup = this.#createBackup(autoBackup, { isFull })
     if (isFull) this.#fullBackup = this.#createFullBackup(autoBackup)
   }
 
@@ -109,6 +117,7 @@ export class Outbound {
       this.#endpoint = endpoint.name
       this.#changes = new ChangeSender({ ...this.#changeComponents(), endpoint }, { nodeId, config })
     }
+    this.#standIn?.start()
     this.#backup?.start()
     this.#fullBackup?.start()
     this.#changes?.start()
@@ -144,7 +153,9 @@ export class Outbound {
   }
 
   async stop(): Promise<void> {
-    await Promise.all([this.#backup?.stop(), this.#fullBackup?.stop(), this.#changes?.stop()])
+    await Promise.all(
+      [this.#standIn, this.#backup, this.#fullBackup, this.#changes].map((job) => job?.stop()),
+    )
   }
 
   /** Call this whenever this node starts or stops leading. */
@@ -227,6 +238,10 @@ export class Outbound {
     }
   }
 
+  get #makesBackups(): boolean {
+    return this.#components.consensus.isLeader || this.#standIn?.isActive === true
+  }
+
   #createFullBackup(config: AutoBackupConfig): AutoBackup {
     const { consensus, changedIndex, logger, backups: cluster, clusterSecret } = this.#components
     const counters = new Counters() // rqlite's counters only cover the single-database backup
@@ -238,7 +253,7 @@ export class Outbound {
       {
         store: this.#createStore(own, 'METADATA-CLUSTER.json'),
         check: async () => {}, // the backup was verified before encryption
-        isLeader: () => consensus.isLeader,
+        isLeader: () => this.#makesBackups,
         logIndex: () => consensus.commitIndex,
         dbAppliedIndex: changedIndex,
         backup: async ({ signal }) => ({
@@ -265,7 +280,7 @@ export class Outbound {
       {
         store,
         check: (path, signal) => checkDatabase(path, signal, sql.featureLevel),
-        isLeader: () => consensus.isLeader,
+        isLeader: () => this.#makesBackups,
         logIndex: () => consensus.commitIndex,
         dbAppliedIndex,
         // Avoid WAL mode, so that the backup can be opened in a read-only directory.

@@ -4,8 +4,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { gunzipSync } from 'node:zlib'
-import { expect, test, vi } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { encrypted } from '../../src/backup/format/index.ts'
+import { createNode, MemoryDataDir } from '../../src/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { stockCheck, stockRows } from '../stock-sqlite.ts'
 import { debros } from '../unit/cli/fake-io.ts'
@@ -66,6 +67,48 @@ test('automatic backup - the leader makes one after each change, whichever node 
   } finally {
     await rm(directory, { recursive: true })
   }
+})
+
+test('automatic backup - a follower makes it if the leader lacks the settings', {
+  timeout: TIMEOUT_MS,
+}, async () => {
+  const directory = await mkdtemp(join(tmpdir(), 'debros-backups-'))
+  onTestFinished(() => rm(directory, { recursive: true }))
+  await using cluster = await startCluster({ nodes: 1 })
+  const leader = nodeAt(cluster, await cluster.leader())
+  await using _follower = await createNode({
+    dataDir: new MemoryDataDir(),
+    joinAddresses: [leader.raftAddress],
+    clusterSecret: cluster.secret,
+    autoBackup: {
+      directory,
+      name: 'db',
+      intervalMs: 200,
+      timestamp: false,
+      compress: false,
+      vacuum: false,
+      full: true,
+    },
+  })
+  await leader.database.execute(['CREATE TABLE t (v)', 'INSERT INTO t VALUES (1)'])
+  await vi.waitFor(async () => {
+    expect(stockRows(await readFile(join(directory, 'db')), 'SELECT v FROM t')).toEqual([[1]])
+    expect(await readdir(directory)).toContain('METADATA-CLUSTER.json')
+  }, WAIT)
+  expect((await leader.cluster.nodes()).find((one) => one.leader).id).toBe(leader.id)
+})
+
+test('automatic backup - without a key, "sqlite": false stops the start instead of writing plain data', async () => {
+  const file = { directory: tmpdir(), name: 'db', timestamp: false, compress: false, vacuum: false }
+  const autoBackup = { ...file, intervalMs: 60_000, full: true, sqlite: false }
+  await expect(
+    createNode({
+      dataDir: new MemoryDataDir(),
+      clusterSecret: 'known to everybody',
+      keepClusterSecret: false,
+      autoBackup,
+    }),
+  ).rejects.toMatchObject({ code: 'SERVICE_CONFIG_INVALID' })
 })
 
 test('automatic backup - while it fails, doctor, status and metrics report it', {
