@@ -137,6 +137,17 @@ test('a feed - continues with the next token of its user, and ends with that of 
   expect(await ended).toMatchObject({ code: 'FEED_CALLER_CHANGED' })
 })
 
+test("a feed - continues with its wallet's other credentials, and ends when another wallet logs in", async () => {
+  const client = cluster.client({ namespace: 'club' })
+  await cluster.client({ namespace: 'club' }).logins().grant('*', ['read'])
+  const { accessToken } = await client.logIn(ethereumWallet())
+  const ended = Array.fromAsync(await client.storage().watch()).catch((error) => error)
+  await client.renew({ accessToken: accessToken.text })
+  expect(client.isFollowing).toBe(true)
+  await client.logIn(ethereumWallet())
+  expect(await ended).toMatchObject({ code: 'FEED_CALLER_CHANGED' })
+})
+
 test('a node - rejects writes that a device made as another caller', async () => {
   const { client } = device()
   const writes = [{ number: 1, timeMs: 0, seed: new Uint8Array(16), statements: [] }]
