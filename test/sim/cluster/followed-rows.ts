@@ -19,6 +19,10 @@ const STATEMENTS: readonly (readonly string[])[] = [
 ]
 /** If a statement fails, the whole request is rolled back. */
 const FAILING = [INSERT, 'INSERT INTO followed SELECT * FROM followed']
+/** Converting stored values resets feeds. The second statement converts them back. */
+const CONVERTING = ['TEXT', 'INTEGER'].map(
+  (type) => `ALTER TABLE followed ALTER COLUMN count TO count ${type} DEFAULT 0`,
+)
 /** Histories end after 15 minutes without renewal. Entries are at most one minute apart. */
 const STEP_MS = 60_000
 
@@ -31,8 +35,8 @@ export function followedRows({ isForgetful }: FollowedInit): Followed {
     ],
     write: (value, prng) => {
       const isTold = prng.chance(0.9)
-      const isVacuum = !isTold && isForgetful && prng.chance(0.2)
-      const texts = isVacuum ? ['VACUUM'] : isTold ? prng.pick(STATEMENTS) : FAILING
+      const resets = !isTold && isForgetful && prng.chance(0.2)
+      const texts = resets ? CONVERTING : isTold ? prng.pick(STATEMENTS) : FAILING
       const statements = texts.map((sql) => (sql.includes('?') ? statement(sql, value) : statement(sql)))
       const aheadMs = isForgetful && prng.chance(0.5) ? STEP_MS : 0
       return { body: { ...sqlBody(FOLLOWED_NAMESPACE, statements), aheadMs }, isTold }
