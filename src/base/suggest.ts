@@ -36,22 +36,5 @@ export function editDistance(a: string, b: string): number {
   return previous[b.length]!
 }
 
-const warned = new Set<string>()
-/** In case a program passes its data as options. */
-const WARNINGS_MAX = 100
-
 /** Marks options that may hold more, such as a command's parsed flags. A spread keeps the mark. */
 export const HAS_OTHER_OPTIONS = Symbol('has other options')
-
-/** Warns once about each unknown option. Does not throw, because programs that already pass one must keep working. */
-export function warnOfUnknown(options: object, known: readonly string[], what: string): void {
-  if (HAS_OTHER_OPTIONS in options) return
-  for (const name of Object.keys(options)) {
-    if (known.includes(name) || warned.has(`${what} ${name}`) || warned.size >= WARNINGS_MAX) continue
-    warned.add(`${what} ${name}`)
-    const meant = suggest(name, known)
-    console.warn(
-      `debros: ${what} ignores the unknown option "${name}"${meant ? `; did you mean "${meant}"?` : ''}`,
-    )
-  }
-}

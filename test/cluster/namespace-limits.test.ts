@@ -6,7 +6,7 @@ import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { followRemedy } from '../operations/remedies.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
 import { ethereumWallet } from '../wallets.ts'
-import { responseOf } from './for-servers.ts'
+import { forServers, responseOf } from './for-servers.ts'
 import { startGateway } from './gateway.ts'
 import { level } from './older-level.ts'
 import { PATIENT_CATCH_UP, STOPPED_CLOCK } from './timing.ts'
@@ -140,7 +140,9 @@ test('limits - a wallet that has claimed a namespace, and its keys, can only low
   })
 
   // The operator's change commits between the owner's check and its write.
-  const { identity } = node(1) as unknown as { identity: { write(...args: unknown[]): Promise<unknown> } }
+  const { identity } = forServers(node(1)) as unknown as {
+    identity: { write(...args: unknown[]): Promise<unknown> }
+  }
   const write = identity.write.bind(identity)
   vi.spyOn(identity, 'write').mockImplementationOnce(async (...args) => {
     await node().namespaces.limit('mine', { callerWriteTimeMs: 10 })

@@ -9,6 +9,7 @@ import { startCluster } from '../../src/testing/index.ts'
 import { debrosWith } from '../unit/cli/fake-io.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
 import { ethereumWallet } from '../wallets.ts'
+import { forServers } from './for-servers.ts'
 import { startGateway } from './gateway.ts'
 
 const SLOW = { tags: 'ci', timeout: 120_000 }
@@ -67,7 +68,7 @@ test('signing keys - are replaced on every node, also through a snapshot and a r
   const [oldKey] = await node(leader).login.tokenKeys()
   const ended = vi.fn()
   node(away).identity.watch(await authenticate(node(away), old.credentials[1]), ended)
-  const restored = vi.spyOn(node(away).identity, 'reload')
+  const restored = vi.spyOn(forServers(node(away)).identity, 'reload')
 
   cluster.isolate(away)
   expect(await rotate(node(follower))).toMatchObject({

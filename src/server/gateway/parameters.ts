@@ -20,10 +20,13 @@ export function requiredIn(query: URLSearchParams, name: string): string {
 
 /** Returns a member's metadata, unless parsing it may have rounded an integer: members get it as parsed. */
 export function exactMeta(meta: unknown): unknown {
-  JSON.stringify(meta, (_name, value: unknown) => {
-    if (!Number.isInteger(value) || Number.isSafeInteger(value)) return value
-    throw invalidRequest("a member's metadata cannot hold integers beyond 2^53: send them as strings")
-  })
+  // No recursion, because nothing has limited the depth yet.
+  const values = [meta]
+  for (const value of values) {
+    if (typeof value === 'object') for (const inner of Object.values(value ?? {})) values.push(inner)
+    else if (Number.isInteger(value) && !Number.isSafeInteger(value))
+      throw invalidRequest("a member's metadata cannot hold integers beyond 2^53: send them as strings")
+  }
   return meta
 }
 
