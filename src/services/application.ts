@@ -3,7 +3,7 @@ import {
   _,
   API_KEY_OPTIONS,
   APP_OPTIONS,
-  BATCH_OPTIONS,
+  type BatchService,
   CALL,
   CALL_OPTIONS,
   type ClusterService,
@@ -35,6 +35,8 @@ const SERVER_OPTIONS = known('principal! credentials! byPermissions allRows must
 
 const STATEMENT = [_, PARAMETERS, known(SQL_READ)] as const
 const LIST = [_, known(`${SQL_READ} messages`)]
+/** Unlike a client, a node can run batches as a restricted caller. */
+const BATCH = [_, known(`${CALL} requestId caller!`)]
 const LOAD = [_, known(`${CALL} bytesMax isBackup`)] as const
 const REPLACE_OPTIONS = known(`${CALL} replace`)
 
@@ -54,7 +56,11 @@ const TABLES = {
     examine: LOAD,
     boot: LOAD,
   } satisfies OptionsTable<Omit<NodeDatabase, 'admit' | 'hasReaders'>>,
-  batches: BATCH_OPTIONS,
+  batches: {
+    run: () => BATCH,
+    describe: () => BATCH,
+    abandon: () => BATCH,
+  } satisfies OptionsTable<BatchService>,
   queuedWrites: {
     enqueue: [_, WRITE_OPTIONS],
     flush: [WRITE_OPTIONS],
