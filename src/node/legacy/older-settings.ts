@@ -23,6 +23,8 @@ interface OlderSettings {
   readonly isAssumed?: boolean
 }
 
+const ASSUMED: OlderSettings = { foreignKeys: false, isAssumed: true }
+
 /**
  * Stores the foreign-key setting for entries below feature level 5. Call this when the node bootstraps or joins a
  * cluster.
@@ -58,12 +60,16 @@ export async function olderForeignKeys(
     archived = found?.about.foreignKeys
   }
   const foreignKeys = archived ?? known?.foreignKeys ?? init.foreignKeys
-  if (foreignKeys === undefined) return await assumeNoForeignKeys(dataDir, init.logger)
+  if (foreignKeys === undefined) {
+    await checkIndependent(dataDir, init.logger)
+    if (stored === undefined) await dataDir.olderSettings.write(`${JSON.stringify(ASSUMED)}\n`)
+    return false
+  }
   if (foreignKeys !== known?.foreignKeys) await rememberForeignKeys(dataDir, foreignKeys)
   return foreignKeys
 }
 
-async function assumeNoForeignKeys(dataDir: DataDir, logger: Logger): Promise<false> {
+async function checkIndependent(dataDir: DataDir, logger: Logger): Promise<void> {
   if (await dependsOnForeignKeys(dataDir, logger)) {
     throw new DebrosError(
       'NODE_INIT_INVALID',
@@ -71,9 +77,6 @@ async function assumeNoForeignKeys(dataDir: DataDir, logger: Logger): Promise<fa
         'Start every node once with --foreign-keys if they were, or else with --foreign-keys=false (in a program: foreignKeys)',
     )
   }
-  const settings: OlderSettings = { foreignKeys: false, isAssumed: true }
-  await dataDir.olderSettings.write(`${JSON.stringify(settings)}\n`)
-  return false
 }
 
 /** Replays the log aside with either setting. Deletes may cascade with one, and rows be rejected. */
