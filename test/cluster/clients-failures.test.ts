@@ -187,7 +187,9 @@ test('client failures - a caller that aborts gets its reason, wherever the call 
   }
 
   const asked = giveUp()
-  const call = client.database().query(`SELECT max(i) FROM (${numbers(100_000_000)})`, [], asked)
+  const call = client
+    .database()
+    .query(`SELECT max(i) FROM (${numbers(100_000_000)})`, [], { signal: asked.signal })
   setTimeout(asked.stop, 100)
   await expect(call).rejects.toBe(reason)
 

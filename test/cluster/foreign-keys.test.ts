@@ -130,7 +130,7 @@ test("members with different settings - follow the leader's, and stay identical"
 
   await vi.waitFor(() => lax.cluster.transferLeadership({ to: 'n1' }))
   expect(await orphan(lax, 2)).toBe(false)
-  const { raftIndex } = await lax.database.execute(['DELETE FROM parent'])
+  const { raftIndex } = await responseOf(lax.database.execute(['DELETE FROM parent']))
   const compared = async () => (await strict.cluster.status()).integrity
   await expect.poll(async () => (await compared())?.index).toBeGreaterThan(raftIndex as number)
   expect((await compared())?.agreeing).toHaveLength(2)
@@ -138,7 +138,7 @@ test("members with different settings - follow the leader's, and stay identical"
   await strict.cluster.snapshot({ trailingEntries: 0 })
   await using late = await start(temporaryDirectory(), false, init(2))
   // Its archive starts with a base snapshot.
-  await late.database.execute(['DELETE FROM parent'])
+  await responseOf(late.database.execute(['DELETE FROM parent']))
   await expect.poll(() => late.cluster.archive?.status.spans.length).toBe(1)
   expect(await orphan(late, 3)).toBe(false)
   for (const node of [lax, strict, late]) {

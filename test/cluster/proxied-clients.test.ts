@@ -48,7 +48,7 @@ afterEach(() => void vi.unstubAllEnvs())
 let timeoutMs: number | undefined
 
 async function query(config) {
-  await using client = newClient({ appName: 'default', apiKey, retryAttempts: 0, timeoutMs, ...config })
+  await using client = newClient({ appName: 'default', apiKey, timeoutMs, ...config })
   await client.connect()
   expect((await client.database().query('SELECT 1')).values).toEqual([[1]])
 }

@@ -72,15 +72,18 @@ test('while a member is down, no data is served, and the operator can back up an
   const nodes = [await start(0), await start(1)]
   for (const node of nodes)
     await expect.poll(() => node.cluster.upgradeProblem).toContain('n2 does not respond')
-  const limits = { timeoutMs: 300, level: 'none' }
+  const limits = { timeoutMs: 300 }
   for (const node of nodes) {
     const calls = Object.entries(SERVICE_METHODS).flatMap(([service, methods]) =>
       Object.entries(methods)
         .filter(([method]) => !['backup', 'abandon', 'flush'].includes(method))
         .map(async ([method, { arity, kind }]) => {
           // The embedded node converts some arguments first.
-          const given = { batch: [[]], compareAndSwap: [{}], query: [[]] }[method] ?? ['a', 'b']
-          const args = [...given.slice(0, arity - 1), limits]
+          const given = { batch: [[]], compareAndSwap: [{}], query: [[]], changes: [{}], keep: ['a', {}] }[
+            method
+          ] ?? ['a', 'b']
+          const stale = ['query', 'request', 'parts', 'get'].includes(method) && { level: 'none' }
+          const args = [...given.slice(0, arity - 1), { ...limits, ...stale }]
           const result = node[service][method](...args)
           await expect(kind === 'stream' ? result.next() : result, method).rejects.toMatchObject(MIXED)
         }),

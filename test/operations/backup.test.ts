@@ -78,7 +78,7 @@ test('backup - writes continue during one, and do not show in it; their number i
   expect(stockCheck(vacuumed)).toBe('ok')
   expect(stockRows(vacuumed, 'PRAGMA freelist_count')).toEqual([[0]])
   const text = (await collect((await database.backup({ format: 'sql', tables: ['t'] })).chunks)).toString()
-  expect(text.match(/^INSERT INTO "t" VALUES\(X'/gm)).toHaveLength(
+  expect(text.match(/^INSERT INTO "t"(?: VALUES\(|\("rowid","v"\) VALUES\(\d+,)X'/gm)).toHaveLength(
     Number(stockRows(vacuumed, 'SELECT count(*) FROM t')[0]?.[0]),
   )
   await expect(database.backup({ format: 'sql', vacuum: true })).rejects.toMatchObject({

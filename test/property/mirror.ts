@@ -11,6 +11,7 @@ export class Mirror {
 
   constructor(binary: SqliteBinary) {
     this.#engine = new SqlEngine({ binary })
+    this.#run('PRAGMA debros_foreign_keys = OFF') // the changes include those of cascades
   }
 
   /** Throws if a change does not match the rows. */

@@ -46,8 +46,9 @@ function engineOf({ level, foreignKeys }: Setting, binary = binaryFor(level)): S
   return engine
 }
 
-function setUp({ hasFullText }: Setting): FailingRequest {
-  const script = [...SCHEMA, ...(hasFullText ? [FULL_TEXT] : [])].map((sql) => [sql])
+function setUp({ hasFullText, level }: Setting): FailingRequest {
+  const engineDecides = level >= 9 ? ['PRAGMA debros_foreign_keys = OFF'] : []
+  const script = [...engineDecides, ...SCHEMA, ...(hasFullText ? [FULL_TEXT] : [])].map((sql) => [sql])
   return { script, mode: 'execute', transaction: false, limits: { stepsMax: 0 } }
 }
 

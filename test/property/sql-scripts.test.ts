@@ -60,7 +60,8 @@ function commandOf({ script, ...options }: Request, seed: number): SqlCommand {
 }
 
 const ALONE = { mode: 'execute', transaction: false, stepsMax: 0 } as const
-const SET_UP: Request = { script: SCHEMA.map((sql) => [sql]), ...ALONE }
+const ENGINE_DECIDES = 'PRAGMA debros_foreign_keys = OFF'
+const SET_UP: Request = { script: [ENGINE_DECIDES, ...SCHEMA].map((sql) => [sql]), ...ALONE }
 /** Runs before and after each script, and must not notice it. */
 const PLAIN: Request = { script: [["INSERT INTO log VALUES ('plain', 0)"]], ...ALONE }
 

@@ -24,7 +24,7 @@ function nodeWithToken(expiresMs = Date.now() + 60_000) {
     },
     secrets: { signingKey: () => Promise.reject(new Error(SIGNED)) },
   }
-  return { state, login: new WalletLogin(components as never) }
+  return { state, login: new WalletLogin(components as never, { requireWalletGrant: false }) }
 }
 
 test('refresh tokens - one that was revoked through another node is refused at once', async () => {
