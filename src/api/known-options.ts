@@ -22,7 +22,7 @@ type Words<Text> = Text extends `${infer First} ${infer Rest}`
 
 /**
  * Parses names that are separated by blanks. `!` marks an option that narrows what a call may do or reach. It must not
- * be undefined or null, because that is usually a failed lookup, such as the user of a request without a session.
+ * be undefined, null or false, because that is usually a failed lookup, such as the user of a request without a session.
  * @__NO_SIDE_EFFECTS__
  */
 export function known<const Text extends string>(text: Text): Known<Words<Text>> {
@@ -41,12 +41,18 @@ export function checkOptions(options: unknown, names: Names, what: string, more?
     const needsValue = names.get(name) ?? more?.get(name)
     if (needsValue === undefined)
       throw invalid(`${what} has no option "${name}"; ${adviceFor(name, [...names.keys()])}`)
-    const value: unknown = needsValue && Reflect.get(options, name)
-    if (value !== undefined && value !== null) continue
-    const advice = 'give it a value, or leave it out if you mean no such restriction'
-    throw invalid(`the option "${name}" of ${what} is ${value}; ${advice}`)
+    if (!needsValue) continue
+    const value: unknown = Reflect.get(options, name)
+    const needsObject = IDENTITIES.includes(name)
+    const isMissing = value === undefined || value === null || value === false
+    if (!isMissing && (!needsObject || typeof value === 'object')) continue
+    const advice = `give it ${needsObject ? 'an object' : 'a value'}, or leave it out if you mean no such restriction`
+    throw invalid(`the option "${name}" of ${what} is ${isMissing ? value : `a ${typeof value}`}; ${advice}`)
   }
 }
+
+/** The options that say for whom a call acts. */
+export const IDENTITIES = ['caller', 'credentials', 'principal']
 
 /** Names that people expect from other libraries, and that are too different from ours for `suggest`. */
 const SYNONYMS = new Map([
@@ -143,10 +149,16 @@ function checkParameters(statement: unknown, given: unknown, options: AnyParamet
     return
   const sql = String(Object(statement).sql ?? statement)
   for (const name of Object.keys(given)) {
-    if (!options.has(name) || new RegExp(`[:@$]${name}\\b`).test(sql)) continue
-    const advice = `options come after the parameters: ${what.slice(0, -1)}sql, [], { ${name} })`
+    const option = SYNONYMS.get(name) ?? name
+    if (!options.has(option) || hasParameter(sql, name)) continue
+    const advice = `options come after the parameters: ${what.slice(0, -1)}sql, [], { ${option} })`
     throw invalid(`the statement has no parameter "${name}"; ${advice}`)
   }
+}
+
+/** `name` must be a plain word. */
+export function hasParameter(sql: string, name: string): boolean {
+  return new RegExp(`[:@$]${name}\\b`).test(sql)
 }
 
 function invalid(message: string): DebrosError {

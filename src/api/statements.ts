@@ -3,6 +3,7 @@ import { DebrosError } from '../base/index.ts'
 import type { SqlParameter, SqlStatement } from '../sql/index.ts'
 import { asTyped, isTyped } from '../sql/portable/index.ts'
 import type { StatementInput, StatementParameters } from './database.ts'
+import { hasParameter, IDENTITIES } from './known-options.ts'
 import { type SqlTemplate, templateOf } from './sql-template.ts'
 
 /**
@@ -83,10 +84,16 @@ function isFragment(value: unknown): value is Fragment {
   return typeof value === 'object' && value !== null && FRAGMENT in value
 }
 
+/** Options that select whose rows a call reaches. In a statement or among its parameters, they would be ignored. */
+const SCOPES = /* @__PURE__ */ IDENTITIES.concat('user', 'namespace')
+const CALL_FIELDS = /* @__PURE__ */ SCOPES.concat('level', 'requestId', 'timeoutMs', 'signal')
+
 /** Combines a single statement with its parameters. Throws `REQUEST_INVALID` for invalid input, including empty SQL. */
 export function statementOf(input: StatementInput, parameters?: StatementParameters): SqlStatement {
   const statement = withParameters(nativeOf(input), parameters)
   if (statement.sql === '') throw invalid('the text of the statement is empty')
+  const unused = parameters && SCOPES.find((name) => name in parameters && !hasParameter(statement.sql, name))
+  if (unused) throw invalid(`the statement has no parameter "${unused}", and parameters cannot hold options`)
   return withAlias(statement, input)
 }
 
@@ -138,7 +145,8 @@ function nativeOf(input: StatementInput): SqlStatement {
     const hint = Array.isArray(input) ? ' (for several statements, there is `transaction`)' : ''
     throw invalid(`a statement is text, or an object with the text in \`sql\`, not ${nameOf(input)}${hint}`)
   }
-  if ('caller' in input) throw invalid('`caller` is an option of the call, not of one statement')
+  const option = CALL_FIELDS.find((name) => name in input)
+  if (option) throw invalid(`\`${option}\` is an option of the call, not of one statement`)
   const { sql, positional = [], named = {} } = input
   // Reject a mix of hand-written placeholders and interpolated values. The `sql` tag cannot check this itself, because
   // the caller may supply the missing parameters afterwards, as in `{ ...statement, named }`.

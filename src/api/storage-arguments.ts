@@ -51,8 +51,20 @@ const FIELDS = Object.entries({
   swap: known('swap expected value ttlMs'),
 })
 
+const FIELDS_OF_KIND = new Map<string, ReadonlyMap<string, boolean>>([
+  ['put', known('kind key value ttlMs')],
+  ['delete', known('kind key')],
+  ['increment', known('kind key by ttlMs')],
+  ['touch', known('kind key revision ttlMs')],
+  ['compare-and-swap', known('kind key expected value ttlMs')],
+])
+
 export function operationOf(operation: NetworkOperation): KvOperation {
-  if ('kind' in operation) return operation
+  if ('kind' in operation) {
+    const fields = FIELDS_OF_KIND.get(operation.kind)
+    if (fields) checkOptions(operation, fields, `the operation ${operation.kind}`)
+    return operation
+  }
   const [name, fields] = FIELDS.find(([name]) => name in operation) ?? []
   if (fields === undefined)
     throw new DebrosError('REQUEST_INVALID', 'an operation has put, delete, increment, touch or swap')

@@ -13,7 +13,7 @@ export interface ClientConfig {
   readonly namespace?: string | undefined
   /**
    * The URL of a gateway, such as `https://app.example.org/db`, or several for failover. In browsers, it may be relative
-   * to the page. Use either this or `bootstrapPeers`. @default none
+   * to the page. Use either this or `bootstrapPeers`. @default without `bootstrapPeers`, those in DEBROS_URL
    */
   readonly url?: string | URL | readonly (string | URL)[] | undefined
   /**
@@ -68,6 +68,8 @@ const DEFAULT_TIMEOUT_MS = 30_000
 export function defaultClientConfig(appName: string): {
   -readonly [Key in keyof ClientConfig]: ClientConfig[Key]
 } {
+  // The URL is left to `newClient`, so that the caller may still set `bootstrapPeers`.
+  if (givenUrls()) return { appName, timeoutMs: DEFAULT_TIMEOUT_MS }
   return { appName, bootstrapPeers: defaultBootstrapPeers(), timeoutMs: DEFAULT_TIMEOUT_MS }
 }
 
@@ -76,7 +78,8 @@ export function resolveClientConfig(config: ClientConfig): ResolvedClientConfig 
   const { appName, apiKey, accessToken, timeoutMs = DEFAULT_TIMEOUT_MS, waitsForLeader = true } = config
   if (!appName) throw invalid('a client needs an appName')
   if (!(timeoutMs > 0)) throw invalid('the time limit must be more than 0')
-  const urls = config.url === undefined ? undefined : [config.url].flat().map(checkUrl)
+  const named = config.url === undefined ? undefined : [config.url].flat().map((url) => checkUrl(url, 'url'))
+  const urls = named ?? (config.bootstrapPeers ? undefined : givenUrls())
   if (urls && config.bootstrapPeers) throw invalid('give either url or bootstrapPeers, not both')
   const given = urls ?? config.bootstrapPeers ?? defaultBootstrapPeers()
   if (!Array.isArray(given)) throw invalid('bootstrapPeers is a list of addresses')
@@ -156,13 +159,13 @@ export function isUrl(address: string): boolean {
 }
 
 /** Returns the gateway's base URL, with `http` or `https`. Errors do not repeat the URL, which may contain a secret. */
-function checkUrl(given: string | URL): string {
+function checkUrl(given: string | URL, name: string): string {
   const page = (globalThis as { readonly location?: { href: string } }).location?.href
   const url = given && URL.canParse(String(given), page) ? new URL(given, page) : undefined
   if (url === undefined || !isUrl(url.href))
-    throw invalid('url must be like https://app.example.org/db; only in browsers may it be relative')
+    throw invalid(`${name} must be like https://app.example.org/db; only in browsers may it be relative`)
   if (url.username || url.password || url.search)
-    throw invalid('url takes no user, password or query; pass the credential as an option')
+    throw invalid(`${name} takes no user, password or query; pass the credential as an option`)
   return url.origin.replace(/^ws/, 'http') + url.pathname.replace(/(?:\/v1\/client)?\/*$/, '')
 }
 
@@ -239,6 +242,8 @@ export function defaultDatabaseEndpoints(): readonly string[] {
   const urls = listOf(environment().RQLITE_NODES).map((url) => (url.includes('://') ? url : `http://${url}`))
   if (urls.length > 0) return [...new Set(urls)]
   const peers = givenPeers()
+  if (peers.length === 0 && givenUrls())
+    throw invalid('DEBROS_URL does not tell the address of the HTTP API; set RQLITE_NODES')
   if (peers.length === 0) return [`http://localhost:${HTTP_PORT}`]
   const derived = mapAddrsToDatabaseEndpoints(
     environment().RQLITE_PORT ? peers : peers.filter((peer) => USUAL_PORT.test(peer)),
@@ -268,6 +273,12 @@ function peerOf(endpoint: string): string | undefined {
   if (name === undefined) return undefined
   if (name === 'localhost') return LOCAL_PEERS[0]
   return `/${/^[\d.]+$/.test(name) ? 'ip4' : 'dns'}/${name}/tcp/${PEER_PORT}`
+}
+
+/** The gateways in DEBROS_URL, which precedes the other variables, as it does for commands. */
+function givenUrls(): readonly string[] | undefined {
+  const urls = listOf(environment().DEBROS_URL).map((url) => checkUrl(url, 'DEBROS_URL'))
+  return urls.length > 0 ? urls : undefined
 }
 
 /** The configured nodes as multiaddrs. Invalid addresses stay as they are, so that the error can name them. */

@@ -180,8 +180,30 @@ export interface ClientServices extends Pick<NodeServices, 'peers'> {
 
 /** In a deployed app's server code, and under `debros dev`, omit `config` to reach the app's own namespace. */
 export function newClient(config: ClientConfig = hostedConfig()): NetworkClient {
-  return checkingOptions(new StreamClient(config), CLIENT_OPTIONS)
+  const client = checkingOptions(new StreamClient(config), CLIENT_OPTIONS)
+  for (const name of ACCESSORS) {
+    const service = client[name].bind(client)
+    Reflect.set(client, name, (argument?: unknown) => {
+      if (argument === undefined) return service()
+      const message = `${name}() takes no arguments; give options to each call, or the namespace to newClient()`
+      throw new DebrosError('REQUEST_INVALID', message)
+    })
+  }
+  return client
 }
+
+const ACCESSORS = [
+  'database',
+  'storage',
+  'locks',
+  'network',
+  'keys',
+  'pubsub',
+  'logins',
+  'apps',
+  'namespaces',
+  'services',
+] as const
 
 const CONFIG_OPTIONS: Known<keyof (ClientConfig & TimingOption)> = known(
   'appName namespace url bootstrapPeers apiKey accessToken getAccessToken credentials timeoutMs waitsForLeader onStatus timing',
@@ -236,7 +258,7 @@ class StreamClient implements NetworkClient {
 
   constructor(config: ClientConfig & TimingOption) {
     checkOptions(config, CONFIG_OPTIONS, 'newClient()')
-    if (config.getAccessToken === undefined) checkToken(config)
+    checkCredential(config)
     this.#onStatus = config.onStatus ?? warnOfNoLeader
     this.#config = resolveClientConfig(config)
     this.#connectMsMin = config.timing?.connectMsMin
@@ -534,7 +556,7 @@ class StreamClient implements NetworkClient {
     credential: ClientCredential,
     { timeoutMs = this.#config.timeoutMs, signal }: NetworkCallOptions = {},
   ): Promise<void> {
-    checkToken(credential)
+    checkCredential(credential)
     const [link, checkLogin] = [this.#connected, this.#loginGuard()]
     const greeting = greetingOf(this.#config.appName, credential)
     this.#greeting = greeting
@@ -569,9 +591,16 @@ class StreamClient implements NetworkClient {
 }
 
 /** A backend whose user has no token would otherwise act as itself, and nodes trust processes on their machine. */
-function checkToken(credential: ClientCredential): void {
-  if (!('accessToken' in credential) || hasCredential(credential)) return
-  const message = 'accessToken has no value; give one, or leave it out to connect without a credential'
+function checkCredential(given: ClientCredential & Pick<ClientConfig, 'getAccessToken'>): void {
+  const hasText = typeof given.apiKey === 'string' || typeof given.accessToken === 'string' // the node checks it
+  if (hasText || given.getAccessToken || given.credentials) return
+  // An undefined `credentials`, like an undefined `apiKey`, is usually an optional setting.
+  const name =
+    given.credentials === undefined
+      ? ['accessToken', 'getAccessToken'].find((one) => one in given)
+      : 'credentials'
+  if (name === undefined) return
+  const message = `${name} has no value; give one, or leave it out to connect without a credential`
   throw new DebrosError('CLIENT_CONFIG_INVALID', message)
 }
 

@@ -1,8 +1,11 @@
 /** Mistakes that would lose data, leak it or give a wrong answer if the call went on. */
-import { beforeAll, describe, expect, test } from 'vitest'
+import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { drizzle } from '../../src/client/drizzle/index.ts'
 import {
   createClusterClient,
   createDatabaseClient,
+  defaultClientConfig,
+  defaultDatabaseEndpoints,
   type NetworkClient,
   newClient,
 } from '../../src/client/index.ts'
@@ -24,14 +27,15 @@ beforeAll(async () => {
 
 const invalid = (text: string, code = 'REQUEST_INVALID') => ({ code, message: expect.stringContaining(text) })
 const ALL = 'SELECT * FROM t'
+const PUT = { kind: 'put', key: Buffer.from('k'), value: Buffer.from('v') }
 
 describe.each([
   ['the client', () => ({ database: client.database(), storage: client.storage(), keys: client.keys() })],
   ['an embedded node', () => ({ database: node.database, storage: node.storage, keys: node.identity })],
 ])('%s', (_, services) => {
-  test('a caller that is undefined or null is rejected', async () => {
+  test('a caller that is no object is rejected', async () => {
     const { database } = services()
-    for (const caller of [undefined, null])
+    for (const caller of [undefined, null, false, '', 0, 'anna'])
       for (const call of [
         () => database.query(ALL, [], { caller }),
         () => database.transaction([ALL], { caller }),
@@ -50,6 +54,16 @@ describe.each([
     ['options come after the parameters', ({ database }) => database.query(ALL, { namespace: 'other' })],
     ['not of one statement', ({ database }) => database.query({ sql: ALL, caller: { id: 'anna' } })],
     ['no option "caller"', ({ database }) => database.transaction(() => {}, { caller: undefined })],
+    ['`namespace` is an option', ({ database }) => database.query({ sql: ALL, namespace: 'other' })],
+    ['[], { caller })', ({ database }) => database.query(ALL, { user: 'anna' })],
+    ['no parameter "caller"', ({ database }) => database.transaction((tx) => tx.query(ALL, { caller: 'a' }))],
+    ['drizzle() has no option', async ({ database }) => drizzle(database, { caller: { id: 'anna' } })],
+    [
+      'no option "namespace"',
+      ({ database }) => drizzle(database).transaction(async () => {}, { namespace: 'a' }),
+    ],
+    ['put has no option "ttl"', ({ storage }) => storage.batch([{ ...PUT, ttl: 5 }])],
+    ['"patterns" of issue() is false', ({ keys }) => keys.issue({ patterns: false })],
     ['no option "rights"', ({ keys }) => keys.issue({}, { rights: ['read'] })],
     ['no option "expected"', ({ storage }) => storage.batch([{ put: 'k', value: 'v', expected: 'old' }])],
     ['"namespace" of put() is undefined', ({ storage }) => storage.put('k', 'v', { namespace: undefined })],
@@ -62,7 +76,8 @@ describe.each([
   })
 
   test('takes a parameter that is named like an option', async () => {
-    expect((await services().database.query('SELECT :level', { level: 1 })).values).toEqual([[1]])
+    const { values } = await services().database.query('SELECT :level, @user', { level: 1, user: 2, more: 3 })
+    expect(values).toEqual([[1, 2]])
   })
 
   test('does not rule out an earlier attempt with the same id', async () => {
@@ -78,12 +93,54 @@ test('only a node takes credentials for one call, and not undefined ones', async
   await expect(node.database.query(ALL, [], { credentials: undefined })).rejects.toMatchObject(
     invalid('is undefined'),
   )
+  for (const options of [{ credentials: '' }, { principal: 0 }])
+    await expect(node.database.query(ALL, [], options)).rejects.toMatchObject(invalid('give it an object'))
+})
+
+test("a client's accessors take no options, and its services check operations", async () => {
+  for (const call of [() => client.database({ caller: { id: 'anna' } }), () => client.storage('other')])
+    expect(call).toThrow(expect.objectContaining(invalid('takes no arguments')))
+  await expect(client.services().storage.batch([{ ...PUT, expected: 'old' }])).rejects.toMatchObject(
+    invalid('no option "expected"'),
+  )
+})
+
+test('the methods of a local replica reject unknown options', async () => {
+  await node.database.query('CREATE TABLE synced (id TEXT PRIMARY KEY)')
+  await using replica = await client.replica({ tables: ['synced'], owner: 'a', inMemory: true })
+  for (const call of [
+    () => replica.query('SELECT 1', [], { caller: { id: 'anna' } }),
+    () => replica.write('DELETE FROM synced', [], { requestId: 'a' }),
+    () => replica.live('SELECT 1', [], { level: 'strong' })[Symbol.asyncIterator]().next(),
+    () => replica.synced({ timeout: 1 }),
+  ])
+    await expect(call()).rejects.toMatchObject(invalid('has no option'))
+  await Promise.all(['DELETE FROM synced'].map(replica.write))
+})
+
+test('a client uses the cluster that DEBROS_URL names, unless its options name one', async () => {
+  onTestFinished(() => void vi.unstubAllEnvs())
+  vi.stubEnv('DEBROS_URL', node.gatewayUrl)
+  const peers = ['/ip4/127.0.0.1/tcp/1']
+  for (const config of [{ appName: 'a' }, defaultClientConfig('a')]) {
+    await using named = newClient({ ...config, apiKey })
+    expect(named.config().bootstrapPeers).toEqual([node.gatewayUrl])
+    await using direct = newClient({ ...config, bootstrapPeers: peers })
+    expect(direct.config().bootstrapPeers).toEqual(peers)
+  }
+  expect(defaultDatabaseEndpoints).toThrow(
+    expect.objectContaining(invalid('DEBROS_URL', 'CLIENT_CONFIG_INVALID')),
+  )
 })
 
 test("a missing token does not make a client one of the machine's trusted processes", async () => {
   const error = invalid('accessToken has no value', 'CLIENT_CONFIG_INVALID')
   expect(() => newClient({ appName: 'a', accessToken: undefined })).toThrow(expect.objectContaining(error))
   await expect(client.renew({ accessToken: undefined })).rejects.toMatchObject(error)
+  for (const missing of [{ getAccessToken: undefined }, { accessToken: null }, { credentials: false }])
+    expect(() => newClient({ appName: 'a', ...missing })).toThrow(
+      expect.objectContaining(invalid('has no value', 'CLIENT_CONFIG_INVALID')),
+    )
 })
 
 test('the HTTP client rejects options that it cannot honour', async () => {
@@ -141,7 +198,12 @@ async function ask(path: string, body?: string): Promise<string> {
 }
 
 test.each([
-  ['/v1/db/query?namespace=lib', '{"sql":"SELECT 1"}', 'the credential selects the namespace'],
+  ['/v1/db/query?namespace=lib', '{"sql":"SELECT 1"}', '?namespace= can only be "default"'],
+  ['/v1/storage/delete?key=k', '{"namespace":"lib"}', 'the credential selects the namespace'],
+  ['/v1/storage/delete?key=k', '{"key":"other"}', 'different keys'],
+  ['/v1/storage/delete?key=k', 'old', 'takes no body'],
+  ['/v1/storage/delete', '{"key":"k","value":"eA=="}', 'unknown field "value"'],
+  ['/v1/storage/increment?key=k', '{"by":5}', 'unknown field "by"'],
   ['/v1/db/query', '{"sql":"SELECT 1","caller":null}', "that user's credential"],
   ['/v1/db/query', '{"sql":"SELECT ?","arg":[1]}', 'did you mean "args"?'],
   ['/v1/db/find', '{"table":"t","options":{"orderBy":["v"]}}', 'did you mean "order_by"?'],
@@ -160,6 +222,12 @@ test.each([
     code: 'GATEWAY_REQUEST_INVALID',
     error: expect.stringContaining(advice),
   })
+})
+
+test('the legacy route for storing takes a TTL, and a body may repeat the key', async () => {
+  const init = { method: 'PUT', headers: { 'x-api-key': apiKey }, body: 'v' }
+  expect((await fetch(`${node.gatewayUrl}/v1/storage?key=brief&ttl=1ms`, init)).status).toBe(201)
+  await expect.poll(() => ask('/v1/storage/exists?key=brief', '{"key":"brief"}')).toContain('"exists":false')
 })
 
 test("find applies the `where` of the original SDK's options as well as the criteria", async () => {

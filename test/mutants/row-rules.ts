@@ -89,7 +89,13 @@ export const RESTRICTED_CALLERS_LEVEL: readonly Mutant[] = [
   },
   {
     what: 'a caller that is undefined makes the call unrestricted',
-    edits: [edit('src/api/known-options.ts', 'value !== undefined && value !== null', 'value !== null')],
-    caughtBy: [unit('cluster/overlooked-mistakes', 'a caller that is undefined or null is rejected')],
+    edits: [
+      edit(
+        'src/api/known-options.ts',
+        'if (!needsValue) continue',
+        'if (!needsValue || Reflect.get(options, name) === undefined) continue',
+      ),
+    ],
+    caughtBy: [unit('cluster/overlooked-mistakes', 'a caller that is no object is rejected')],
   },
 ]

@@ -29,10 +29,10 @@ export async function runDevServer(
     return EXIT_NO
   const database = databaseVariables({ url: deployer.url, namespace, apiKey: await replaceKey(deployer) })
   if (signal.aborted) return EXIT_OK
-  // It shares the terminal, for its keyboard shortcuts and Ctrl-C. A DATABASE_URL in the shell may be production's.
+  // It shares the terminal, for its keyboard shortcuts and Ctrl-C. The shell's database URLs may be production's.
   const child = spawn(program, args, {
     stdio: 'inherit',
-    env: { PORT: `${devPort}`, ...io.env, ...database },
+    env: { PORT: `${devPort}`, ...io.env, DEBROS_URL: undefined, ...database },
   })
   signal.addEventListener('abort', () => killTree(child, 'SIGTERM'))
   process.once('exit', () => killTree(child, 'SIGKILL'))

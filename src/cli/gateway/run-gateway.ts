@@ -1,7 +1,7 @@
 /** Runs a gateway without a node until it receives a signal to stop. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Counters, errorMessage, hasErrorCode, type Logger, TIMER_MS_MAX } from '../../base/index.ts'
-import { defaultClientConfig } from '../../client/index.ts'
+import { defaultBootstrapPeers } from '../../client/index.ts'
 import type { GatewaySection } from '../../node/config/index.ts'
 import { createRelay } from '../../server/client-protocol/index.ts'
 import { createSignpost } from '../../server/console/index.ts'
@@ -32,7 +32,7 @@ export async function runGateway(
   const logger = all.child({ component: 'GATEWAY' })
   const { bootstrapPeers: given } = settings
   const { namespace, requireAuth } = settings.options
-  const bootstrapPeers = given.length > 0 ? given : (defaultClientConfig('debros').bootstrapPeers ?? [])
+  const bootstrapPeers = given.length > 0 ? given : defaultBootstrapPeers()
   const services = new CallerServices({
     appName: 'gateway',
     namespace,

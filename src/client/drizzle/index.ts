@@ -7,7 +7,7 @@ import {
   type SQLiteUpdateConfig,
 } from 'drizzle-orm/sqlite-core'
 import { npmVersion } from 'drizzle-orm/version'
-import { sql } from '../../api/index.ts'
+import { checkOptions, known, sql } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import { type DrizzleRow, type DrizzleSelect, livePlanOf, liveResults } from '../live-rows.ts'
 import type { LocalReplica } from '../replica/local-replica.ts'
@@ -86,6 +86,7 @@ export function drizzle(
   if (typeof source?.live !== 'function')
     throw new DebrosError('REQUEST_INVALID', 'drizzle() takes client.database() or await client.replica(…)')
   if (config.cache) throw new DebrosError('REQUEST_INVALID', 'drizzle() has no `cache`: use a local replica')
+  checkOptions(config, known('schema casing logger cache'), 'drizzle()')
   supportBlobsWithoutBuffer()
   const { schema: fullSchema, casing, logger } = config
   const { tables, tableNamesMap } = orm.extractTablesRelationalConfig(
@@ -105,5 +106,6 @@ export function live<Result>(
   query: DrizzleSelect<Result>,
   options: { readonly signal?: AbortSignal } = {},
 ): AsyncGenerator<DrizzleRow<Result>[]> {
+  checkOptions(options, known('signal'), 'live()')
   return liveResults(livePlanOf(query), options.signal) as AsyncGenerator<DrizzleRow<Result>[]>
 }

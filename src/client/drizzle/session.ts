@@ -20,6 +20,8 @@ import {
 // @ts-expect-error Every driver uses this export, but Drizzle strips it from its declarations.
 import { mapResultRow } from 'drizzle-orm/utils'
 import {
+  checkOptions,
+  known,
   type QueryResult,
   type RowValues,
   type SqlTransaction,
@@ -65,9 +67,10 @@ export class DrizzleSession extends SQLiteSession<'async', unknown, Values, Tabl
   }
 
   /** Runs `work` in a transaction. If `connection` is itself a transaction, the new one is nested in it. */
-  transaction<T>(work: (tx: Transaction) => Promise<T>): Promise<T> {
+  async transaction<T>(work: (tx: Transaction) => Promise<T>, config?: object): Promise<T> {
+    checkOptions(config, known('behavior'), 'transaction()')
     const { dialect, schema } = this.setup
-    return this.connection.transaction((tx) =>
+    return await this.connection.transaction((tx) =>
       work(new OpenTransaction('async', dialect, new DrizzleSession(this.setup, tx), schema)),
     )
   }

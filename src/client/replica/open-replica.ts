@@ -1,7 +1,15 @@
 /** Opens the local replica for `client.replica`, with this platform's storage. */
 import { sha256 } from '@noble/hashes/sha2.js'
 import { bytesToHex } from '@noble/hashes/utils.js'
-import { type CopiedTable, checkOptions, type FileService, type Known, known } from '../../api/index.ts'
+import {
+  _,
+  type CopiedTable,
+  checkingOptions,
+  checkOptions,
+  type FileService,
+  type Known,
+  known,
+} from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import { type ClientCredential, jwtClaimsOf } from '../config.ts'
 import { type BoundClusterInit, bindCluster, offline } from './bound-cluster.ts'
@@ -86,6 +94,19 @@ const OPTIONS: Known<keyof ReplicaOptions> = known(
   'tables schema owner directory inMemory worker timeoutMs onStatus signal',
 )
 
+const NO_OPTIONS = [_, _, new Map<string, boolean>()]
+const [SIGNAL, WAIT] = [known('signal'), known('signal timeoutMs')]
+const METHOD_OPTIONS = {
+  query: NO_OPTIONS,
+  live: { stream: NO_OPTIONS },
+  // `list.map(write)` passes an index and the list.
+  write: ([, second]: readonly unknown[]) => (typeof second === 'number' ? [] : NO_OPTIONS),
+  file: [_, SIGNAL],
+  synced: [WAIT],
+  setTables: [_, WAIT],
+  statusChanges: { stream: [SIGNAL] },
+} satisfies Partial<Record<keyof LocalReplica, unknown>>
+
 /** Opens a local replica. Rejects with `REPLICA_NOT_COMPLETE` if none is stored and the first download times out. */
 export async function openReplica(init: OpenReplicaInit, options: ReplicaOptions): Promise<LocalReplica> {
   const { signal, timeoutMs = init.timeoutMs } = options
@@ -145,7 +166,7 @@ export async function openReplica(init: OpenReplicaInit, options: ReplicaOptions
     const checked = cluster.check(closed.signal).catch(() => {})
     if (init.isOnline) await Promise.race([checked, once(AbortSignal.timeout(CHECK_MS))])
     await replica.ready({ signal, timeoutMs: options.timeoutMs })
-    return replica
+    return checkingOptions(replica, METHOD_OPTIONS)
   } catch (error) {
     await replica.close()
     throw error

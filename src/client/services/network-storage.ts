@@ -25,7 +25,7 @@ import {
 } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import type { KvAnswer, KvEntry } from '../../kv/index.ts'
-import { checkKvOperation, type KvOperation } from '../../kv/operations/index.ts'
+import { checkKvOperation } from '../../kv/operations/index.ts'
 import { ClientKvRead, KvReadResponse, KvRequest, KvWaitRequest, KvWriteResponse } from '../../wire/index.ts'
 import { follow, type NetworkFollowOptions } from './network-feed.ts'
 import {
@@ -239,7 +239,7 @@ export class StreamStorage extends RemoteService implements NetworkStorage {
   }
 
   #write(operations: readonly NetworkOperation[], options?: NetworkWriteOptions): Promise<KvAnswer> {
-    return this.#service.batch(operations.map(operationOf), options)
+    return this.#service.batch(operations, options)
   }
 }
 
@@ -318,7 +318,8 @@ export class RemoteStorage extends RemoteService implements StorageService {
     return this.batch([{ kind: 'compare-and-swap', ...operation }], options)
   }
 
-  async batch(operations: readonly KvOperation[], options?: StorageWriteOptions): Promise<KvAnswer> {
+  async batch(given: readonly NetworkOperation[], options?: StorageWriteOptions): Promise<KvAnswer> {
+    const operations = given.map(operationOf)
     for (const operation of operations) checkKvOperation(operation)
     const request = KvRequest.encode(kvCommandToWire({ namespace: '', operations }))
     const result = kvResultFromWire(

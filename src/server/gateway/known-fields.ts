@@ -28,6 +28,8 @@ export function checkQuery(route: Described, query: URLSearchParams, caller: Gat
     if (name === 'namespace' && route.access !== 'public') {
       if (value === caller.namespace) continue
       if (names.includes(name)) throw new GatewayError('NOT_AUTHORIZED', 403, 'namespace mismatch')
+      const rule = `the credential selects the namespace, so ?namespace= can only be "${caller.namespace}"`
+      throw invalidRequest(`${rule}; for another, send a credential of that namespace`)
     }
     // A composite key is given as `key.COLUMN`.
     if (!names.includes(name) && !(route.needs === 'key' && name.startsWith('key.'))) {
@@ -61,7 +63,7 @@ export function checkFields(schema: z.core.$ZodType, value: unknown, query: Rout
 
 const NO_FIELDS = z.object({})
 
-/** For a route that takes no body. One that `needs` a parameter reads the body itself if that is missing. */
+/** For a route that takes no body. One that `needs` a parameter checks the body itself. */
 export async function checkNoBody(route: Described, { body }: HttpRequest): Promise<void> {
   if (route.body ?? route.rawBody ?? route.needs ?? route.ignoresUnknown) return
   const text = decodeText(await body.read())

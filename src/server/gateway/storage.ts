@@ -18,13 +18,14 @@ const BYTES = 'application/octet-stream'
 const KEY = { key: 'The key', namespace: 'The namespace of the credential' }
 const KEY_IN_BODY = 'Without ?key=, the body is JSON: {key}'
 const TTL = z.string().regex(/^[1-9]\d{0,5}(?:ms|s|m|h)$/)
+const PUT_QUERY = { ...KEY, ttl: TTL.describe('TTL of the key, such as 10m') }
 /** The schema of a listing's limit. An invalid limit falls back to the default, as in the original network. */
 const LIMIT = z.number().meta({ type: 'integer', minimum: 0 })
 
 export const STORAGE_ROUTES: readonly Route[] = [
   route('/v1/storage/put', ['POST', 'PUT'], {
     summary: 'Store a value',
-    query: { ...KEY, ttl: TTL.describe('TTL of the key, such as 10m') },
+    query: PUT_QUERY,
     needs: 'key',
     rawBody: 'The value',
     note: 'Without ?key=, the body is JSON: {key, value}, with the value in base64',
@@ -77,7 +78,7 @@ export const STORAGE_ROUTES: readonly Route[] = [
   }),
   route('/v1/storage', ['PUT'], {
     summary: 'Store the request body as the value',
-    query: KEY,
+    query: PUT_QUERY,
     needs: 'key',
     rawBody: 'The value',
     replies: { 201: STORED },
@@ -103,7 +104,7 @@ function operationRoute([kind, offer]: [string, Offer]): Route {
     note: `Without ?key=, the body is JSON: ${document}`,
     replies: { 200: z.object({ status: z.literal('ok'), key: z.string(), [count]: z.int() }) },
     handle: async (call) => {
-      const requested = await readKey(call)
+      const requested = await readKey(call, takesValue)
       const { name, key } = requested
       // Authorize early, so that a denied request's body is not read just to get the value. The service authorizes
       // again.
@@ -140,28 +141,31 @@ interface KeyRequest {
   readonly value: unknown
 }
 
-const DOCUMENT = z.object({ key: z.string().optional(), value: z.unknown().optional() })
+const KEY_DOCUMENT = z.object({ key: z.string().optional() })
+const DOCUMENT = KEY_DOCUMENT.extend({ value: z.unknown().optional() })
 
 /**
- * Reads the request's key. If the key is in the query string, the body is the raw value. Otherwise, the body is JSON
- * that holds both key and value.
+ * Reads the request's key. If the key is in the query string, the body is the raw value, if the route takes one.
+ * Otherwise, the body is JSON that holds the key and that value.
  */
-async function readKey(call: Call): Promise<KeyRequest> {
+async function readKey(call: Call, takesValue = false): Promise<KeyRequest> {
   const given = call.query.get('key')
-  const { key = '', value } = given === null ? await readDocument(call) : { key: given, value: undefined }
+  const hasDocument = given === null || (!takesValue && call.request.method !== 'GET')
+  const { key = given ?? '', value } = hasDocument ? await readDocument(call, takesValue) : {}
+  if (given !== null && key !== given) throw invalidRequest('the body and ?key= name different keys')
   if (key === '') throw invalidRequest(`missing 'key'`)
   return { name: key, key: Buffer.from(key), value }
 }
 
-async function readDocument(call: Call): Promise<z.output<typeof DOCUMENT>> {
+async function readDocument(call: Call, takesValue: boolean): Promise<z.output<typeof DOCUMENT>> {
   const bytes = await call.readBody()
   try {
-    const document: unknown = JSON.parse(bytes.toString())
-    checkFields(DOCUMENT, document, { ttl: TTL })
+    const document: unknown = JSON.parse(bytes.toString() || '{}')
+    checkFields(takesValue ? DOCUMENT : KEY_DOCUMENT, document, { ttl: TTL })
     return DOCUMENT.parse(document)
   } catch (error) {
     if (error instanceof GatewayError) throw error
-    throw invalidRequest(`missing 'key'`)
+    throw invalidRequest(call.query.has('key') ? 'with ?key=, this route takes no body' : `missing 'key'`)
   }
 }
 
@@ -174,7 +178,7 @@ function ttlOf({ query }: Call): { readonly ttlMs?: number } {
 }
 
 async function put(call: Call): Promise<HttpReply> {
-  const requested = await readKey(call)
+  const requested = await readKey(call, true)
   const { name, key } = requested
   // Authorize early, so that a denied request's body is not read just to get the value. The service authorizes again.
   call.check('write', { kind: 'key', key })
