@@ -4,6 +4,8 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { runInteractive, sqlRequestToWire, sqlResultFromWire } from '../../src/api/index.ts'
+import { Identity } from '../../src/auth/identity.ts'
+import { CONFIGURED_KEY_NAME } from '../../src/auth/index.ts'
 import { createWebPeer } from '../../src/client/link/web-peer.ts'
 import { remoteBatches } from '../../src/client/services/network-batches.ts'
 import { MemoryDataDir } from '../../src/cluster/index.ts'
@@ -240,6 +242,25 @@ describe('an I/O worker for light clients', () => {
       return messages.some(({ method }) => method === 'authenticate')
     }, SOON)
     expect(await codeOf(call('cluster/status'))).toBe(expected)
+  })
+
+  test('decides for itself whether a caller may present a configured key', async () => {
+    const { node, connect, dialPage, messages } = await serve()
+    const { text: apiKey } = await node.identity.issue({ name: CONFIGURED_KEY_NAME })
+    const connection = await dialPage({ origin: 'https://other.example' })
+    // The thread sees a success with the greeting's id, as it does if the client has used that id for another call.
+    const { authenticate } = Identity.prototype
+    const spy = vi.spyOn(Identity.prototype, 'authenticate').mockImplementationOnce(function (key, address) {
+      return authenticate.call(this, { ...key, isListed: true }, address)
+    })
+    onTestFinished(() => spy.mockRestore())
+    const { sql } = clientOn(connection, { apiKey })
+    const outcome = await vi.waitUntil(async () => {
+      const latest = await outcomeOf(sql('SELECT 1'))
+      return messages.some(({ method }) => method === 'authenticate') && latest
+    }, SOON)
+    expect(outcome).toMatchObject({ code: 'AUTH_INVALID' })
+    expect(await (await connect({ apiKey })).sql('SELECT 1')).toMatchObject({ values: [[1]] })
   })
 
   test('ends a query whose caller gives up', async () => {

@@ -48,6 +48,22 @@ export const WALLET_GRANTS: readonly Bug[] = [
         edits: [edit('src/auth/identity.ts', 'if (isConfigured && !isListed)', 'if (false)')],
         caughtBy: [unit('cluster/gateway-credentials', 'a configured key works only where it is listed')],
       },
+      {
+        what: 'an I/O worker takes every caller for a gateway',
+        edits: [
+          edit(
+            'src/server/workers/clients.ts',
+            'mayBeGateway(this.#components.host, parts.isTrustedGateway)',
+            'true',
+          ),
+        ],
+        caughtBy: [
+          unit(
+            'cluster/io-worker-clients',
+            'decides for itself whether a caller may present a configured key',
+          ),
+        ],
+      },
     ],
   },
   {

@@ -9,7 +9,7 @@ import { SharedCounts } from '../../base/system/index.ts'
 import type { PeerHost } from '../../p2p/index.ts'
 import { inNetworks } from '../networks.ts'
 import { ClientSession, type ClientSessionComponents } from './client-session.ts'
-import { callerAddress } from './greeting.ts'
+import { callerAddress, mayBeGateway } from './greeting.ts'
 import { CHECK_INTERVAL_MS, CLIENT_LIMITS, type ClientLimits } from './limits.ts'
 import { type ClientCounts, COUNTED, NodeLoad } from './load.ts'
 import { localTunnel, RELAY_PROTOCOL, readRelayHeader } from './tunnels.ts'
@@ -73,11 +73,13 @@ export class ClientServer {
   readonly #refusals: PacedWarning
   readonly #counts: ClientCounts
   readonly #load: NodeLoad
+  readonly #trustedGateways: readonly string[]
   readonly #isTrustedGateway: (address: string) => boolean
   #timer: NodeJS.Timeout | undefined
 
   constructor(components: ClientServerComponents, init: ClientServerInit) {
     const { version, limits, threads = 0, trustedGateways = [] } = init
+    this.#trustedGateways = trustedGateways
     this.#isTrustedGateway = inNetworks(trustedGateways)
     this.#components = components
     this.#version = version
@@ -136,7 +138,7 @@ export class ClientServer {
       stream,
       host,
       gatewayNamespace,
-      mayBeGateway: gatewayNamespace === undefined && (isLoopback(host) || this.#isTrustedGateway(host)),
+      mayBeGateway: gatewayNamespace === undefined && mayBeGateway(host, this.#isTrustedGateway),
       peerId: this.#components.host.peerId,
       version: this.#version,
       limits: this.#limits,
@@ -170,7 +172,7 @@ export class ClientServer {
   forThread(thread: number) {
     const counts = this.#counts.table
     return {
-      describe: () => ({ limits: this.#limits, counts }),
+      describe: () => ({ limits: this.#limits, counts, trustedGateways: this.#trustedGateways }),
       services: () => {
         const node = this.#components.node()
         if (node === undefined) throw new DebrosError('NODE_NOT_STARTED', 'the node is still starting')

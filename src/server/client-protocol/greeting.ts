@@ -3,7 +3,7 @@
  * credential later.
  */
 
-import { pageAddress } from '../../api/access/index.ts'
+import { isLoopback, pageAddress } from '../../api/access/index.ts'
 import type { Credential } from '../../api/index.ts'
 import { isUntrustedPage, type Source } from '../../p2p/index.ts'
 import { ClientHello, decodeFrame } from '../../wire/index.ts'
@@ -26,6 +26,11 @@ function credentialOf({ apiKey, accessToken, user }: ClientHello): Credential {
   if (apiKey !== undefined) return { kind: 'key', text: apiKey }
   if (accessToken !== undefined) return { kind: 'token', text: accessToken }
   return user === undefined ? { kind: 'none' } : { kind: 'user', ...user }
+}
+
+/** Whether a caller at `host` may be a standalone gateway, and so may present a configured API key. */
+export function mayBeGateway(host: string, isTrustedGateway: (address: string) => boolean): boolean {
+  return isLoopback(host) || isTrustedGateway(host)
 }
 
 /** The caller's address for the identity service: an IP address, or the `pageAddress` of a web page. */

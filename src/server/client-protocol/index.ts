@@ -1,7 +1,7 @@
 export { dataCallOf } from './client-call.ts'
 export { CLIENT_PROTOCOL, ClientServer } from './client-server.ts'
 export { DATA_METHODS } from './data-methods.ts'
-export { callerAddress, GREETING, readGreeting } from './greeting.ts'
+export { callerAddress, GREETING, mayBeGateway, readGreeting } from './greeting.ts'
 export { CHECK_INTERVAL_MS, type ClientLimits, clientsMax } from './limits.ts'
 export { type ClientCounts, countCall, NodeLoad, SessionLoad } from './load.ts'
 export { StorageProtocol } from './storage-protocol.ts'

@@ -33,10 +33,12 @@ import {
   DATA_METHODS,
   dataCallOf,
   GREETING,
+  mayBeGateway,
   NodeLoad,
   readGreeting,
   SessionLoad,
 } from '../client-protocol/index.ts'
+import { inNetworks } from '../networks.ts'
 import { BridgedNode, type ClientsCallable, type WorkerServices } from './bridge/index.ts'
 import type { PeerWorkerContext } from './peers/serve-peers.ts'
 import type { WorkerProtocol } from './peers/worker-streams.ts'
@@ -55,6 +57,7 @@ interface ThreadParts {
   readonly limits: ClientLimits
   readonly counts: ClientCounts
   readonly load: NodeLoad
+  readonly isTrustedGateway: (address: string) => boolean
   /** Call counters that have not been reported to the main thread yet. */
   unreported: Counters
 }
@@ -80,9 +83,12 @@ class WorkerSession {
   #negotiationFrames = NEGOTIATION_FRAMES
   /** The client's latest greeting (its authentication call), while the main thread's response is pending. */
   #greeting: { readonly call: number; readonly credential: Credential | undefined } | undefined
-  /** The credential of the last greeting, once the main thread has accepted it. */
+  /**
+   * The credential of the last greeting, once a call with its id has succeeded. That proves nothing, because the client
+   * chooses the ids, so every call is authenticated again.
+   */
   #credential: Credential | undefined
-  #own: { readonly parts: ThreadParts; readonly load: SessionLoad } | undefined
+  #own: { readonly parts: ThreadParts; readonly load: SessionLoad; readonly isListed: boolean } | undefined
   #hasCalled = false
 
   readonly fromMain: RelayListener = {
@@ -158,24 +164,27 @@ class WorkerSession {
     if (greeting?.call !== call) return
     this.#greeting = undefined
     if (response === undefined) return
-    const { credential } = greeting
-    // The main thread has accepted the key from this client, so it has also decided whether a configured one may pass.
-    this.#credential = credential?.kind === 'key' ? { ...credential, isListed: true } : credential
+    this.#credential = greeting.credential
     void this.#components.parts().then((parts) => {
-      this.#own ??= parts && { parts, load: new SessionLoad(parts.load, parts.limits) }
+      this.#own ??= parts && {
+        parts,
+        load: new SessionLoad(parts.load, parts.limits),
+        isListed: mayBeGateway(this.#components.host, parts.isTrustedGateway),
+      }
     })
   }
 
   #admit(call: IncomingCall): CallHandler | DebrosError {
     const [own, credential, method] = [this.#own, this.#credential, DATA_METHODS[call.method]]
     assert(own !== undefined && credential !== undefined && method !== undefined, 'other calls are passed on')
-    const { parts, load } = own
+    const { parts, load, isListed } = own
+    const presented = credential.kind === 'key' ? { ...credential, isListed } : credential
     const { identity } = parts.services
     this.#hasCalled = true
     return (
       load.refusal(call.sizeBytes, true) ??
       (async (request, signal) => {
-        const principal = await identity.authenticate(credential, this.#components.host)
+        const principal = await identity.authenticate(presented, this.#components.host)
         const beganMs = performance.now()
         try {
           return await method(parts, request, dataCallOf(call, { principal, load, signal }))
@@ -204,7 +213,7 @@ export function serveClients({ calls, logger }: PeerWorkerContext, thread: numbe
   let opened: Promise<ThreadParts | undefined> | undefined
   const open = async (): Promise<ThreadParts> => {
     const main = await calls.root<ClientsCallable>().open('clients', thread)
-    const { limits, counts: table } = await main.call('describe', undefined)
+    const { limits, counts: table, trustedGateways } = await main.call('describe', undefined)
     // These counters are discarded: only the HTTP servers report their workers' counters.
     const services = await new BridgedNode(main, new Counters()).open()
     if (services === undefined) {
@@ -212,7 +221,8 @@ export function serveClients({ calls, logger }: PeerWorkerContext, thread: numbe
       throw new Error('the node is not open')
     }
     const counts = new SharedCounts(table, thread)
-    const parts = { services, limits, counts, load: new NodeLoad(counts), unreported: new Counters() }
+    const [load, isTrustedGateway] = [new NodeLoad(counts), inNetworks(trustedGateways)]
+    const parts = { services, limits, counts, load, isTrustedGateway, unreported: new Counters() }
     setInterval(() => {
       const { clients } = parts.unreported.toJSON()
       parts.unreported = new Counters()

@@ -21,7 +21,7 @@ import { streamPair } from '../../wire/rpc/stream-pair.ts'
 const timeoutMs = 60_000
 const ROWS = { columns: ['a'], types: ['text'], values: Array(2_000).fill(['x'.repeat(500)]) }
 
-async function serve(limits: Partial<ClientLimits>, services: object = {}) {
+async function serve(limits: Partial<ClientLimits>, services: object = {}, trustedGateways: string[] = []) {
   let accept = (..._: unknown[]): void => {}
   const host = {
     peerId: 'peer',
@@ -51,7 +51,7 @@ async function serve(limits: Partial<ClientLimits>, services: object = {}) {
     ...services,
   }
   const components = { host, node: () => node, logger: { ...silentLogger, warn } } as never // only the members that are used
-  const server = new ClientServer(components, { version: '1', limits, threads: 1 })
+  const server = new ClientServer(components, { version: '1', limits, threads: 1, trustedGateways })
   await server.start()
   onTestFinished(() => server.stop())
   const connect = ({ address = '10.0.0.1', greeting = {} } = {}) => {
@@ -137,6 +137,22 @@ test('client limits - an end user gets half of the connections, a share all, and
   await Promise.all(Array.from({ length: 16 }, () => as(connect, 'app')))
   await expect(as(connect, 'app')).rejects.toMatchObject(refused)
   await as(connect, 'other')
+})
+
+test('only this machine and trusted gateways may present a configured key', async () => {
+  const identity = {
+    async authenticate({ isListed }) {
+      if (!isListed) throw new DebrosError('AUTH_INVALID', 'not listed')
+      return ANONYMOUS
+    },
+    watch: () => () => {},
+  }
+  const { connect, server } = await serve({}, { identity }, ['10.1.0.0/16'])
+  const from = (address) => connect({ address, greeting: { apiKey: 'configured' } }).call(ping)
+  await from('10.1.2.3')
+  await from('127.0.0.1')
+  await expect(from('10.2.2.3')).rejects.toMatchObject({ code: 'AUTH_INVALID' })
+  expect(server.forThread(1).describe().trustedGateways).toEqual(['10.1.0.0/16'])
 })
 
 test('client limits - small calls are served while others hold all memory', async () => {
