@@ -29,7 +29,7 @@ import { checkNamespace, countdown, DEFAULT_NAMESPACE, DebrosError, waitWithin }
 import { limitsOf, principalIn } from '../cluster/index.ts'
 import { notAuthorized } from './errors.ts'
 import type { CatchUp } from './freshness.ts'
-import { KeyRing, type StoredKey, withoutHash } from './keys/key-ring.ts'
+import { CONFIGURED_KEY_NAME, KeyRing, type StoredKey, withoutHash } from './keys/key-ring.ts'
 import { AUDIT_ENTRIES_SHOWN, KEY_OVERLAP_MIN_MS, KEY_OVERLAP_MS, KEYS_MAX } from './limits.ts'
 import type { NamespaceChanges } from './namespace-changes.ts'
 import {
@@ -160,6 +160,11 @@ export abstract class KeyAdministration {
       throw new DebrosError('KEY_INVALID', 'the overlap is a whole number of milliseconds, 0 or more')
     }
     const { namespace, ...authorization } = await this.#authorizeKeyChange(id, options)
+    // No gateway would list the successor. Under another name it would work, but outlive the removal of the old key.
+    if (this.ring.get(id)?.name === CONFIGURED_KEY_NAME) {
+      const advice = 'list a new key in gateway.api_keys, and remove the old one when nobody uses it'
+      throw new DebrosError('KEY_INVALID', `a gateway's configured key cannot be rotated; ${advice}`)
+    }
     const { principal } = authorization
     const caller = idOf(principal)
     // A key that rotates itself must stay valid long enough for the caller to get the response.

@@ -486,8 +486,10 @@ function subjectOf(principal: Principal): TokenSubject {
 }
 
 function notGranted(wallet: string, namespace: string): DebrosError {
-  const command = `debros grant ${wallet} ${USUAL_RIGHTS.join(' ')} --namespace ${namespace}`
-  const message = `this wallet has no rights in the namespace "${namespace}"; an administrator can grant "rows" to an app's end user, or full access with: ${command}`
+  const grant = (rights: string): string => `"debros grant ${wallet} ${rights} --namespace ${namespace}"`
+  const message =
+    `this wallet has no rights in the namespace "${namespace}"; an administrator can run ${grant('rows')} for an app's end user, ` +
+    `or ${grant(USUAL_RIGHTS.join(' '))} for full access, which bypasses row-level security`
   return new DebrosError('NOT_AUTHORIZED', message)
 }
 
