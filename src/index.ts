@@ -6,8 +6,14 @@
 import type * as api from './api/index.ts'
 import { checkOptions, type DebrosNode, type Known, known } from './api/index.ts'
 import { Counters, silentLogger, type TimingOption } from './base/index.ts'
-import { defaultOptions, type OptionsOf } from './node/config/index.ts'
-import { type CreateServer, createNode as createBareNode, DefaultUsers, type NodeInit } from './node/index.ts'
+import { checkSwitchesAndTrust, defaultOptions, type OptionsOf } from './node/config/index.ts'
+import {
+  type CreateServer,
+  createNode as createBareNode,
+  DefaultUsers,
+  invalidInit,
+  type NodeInit,
+} from './node/index.ts'
 import { createConsole } from './server/console/index.ts'
 import { createNodeGateway, type GatewayInit } from './server/gateway/index.ts'
 import type { HttpTlsInit } from './server/http/index.ts'
@@ -77,6 +83,14 @@ function checkNodeOptions(options: NodeOptions): void {
   checkOptions(options, new Map([...settings, ...NODE_OPTIONS]), 'createNode()')
   checkOptions(options.http, HTTP_OPTIONS, "createNode()'s http")
   checkOptions(options.gateway, GATEWAY_OPTIONS, "createNode()'s gateway")
+  checkSwitchesAndTrust('node', options)
+  checkSwitchesAndTrust('gateway', options.gateway)
+  // Anything else, such as a promise, would count as an authorizer that is turned off.
+  if (options.authorizer !== undefined && typeof options.authorizer?.enabled !== 'boolean')
+    throw invalidInit('the authorizer must come from createAuthorizer() or from await readCredentialsFile()')
+  const keys = options.gateway?.apiKeys ?? []
+  if (!Array.isArray(keys) || !keys.every((key) => typeof key?.text === 'string' && key.text !== ''))
+    throw invalidInit("the gateway's apiKeys must be a list of { text, namespace }, and no text may be empty")
 }
 
 /** Starts a node. {@link NodeInit} lists its options. */

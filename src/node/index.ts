@@ -1,5 +1,5 @@
 export { DefaultUsers } from './default-users.ts'
-export type { NodeInit } from './init.ts'
+export { invalidInit, type NodeInit } from './init.ts'
 export type { CreateServer } from './lifecycle.ts'
 export { createNode } from './node.ts'
 export {

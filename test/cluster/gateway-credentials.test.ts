@@ -26,6 +26,36 @@ test('a gateway and its console require a credential of callers and pages on thi
   expect(await post(`${node.gatewayUrl}/console/api/session`)).toMatchObject(required)
 })
 
+test.each([
+  ...['true', '', 'Local', 0].map((requireAuth) => [{ gateway: { requireAuth } }, 'requireAuth']),
+  [{ requireWalletGrant: '' }, 'requireWalletGrant'],
+  [{ openToWallets: 'false' }, 'openToWallets'],
+  [{ trustedGateways: ['10.0.0.0/'] }, 'trustedGateways'],
+  [{ gateway: { trustedProxies: ['10.0.0.0/'] } }, 'trustedProxies'],
+  [{ gateway: { apiKeys: [{ text: '', namespace: 'shop' }] } }, 'apiKeys'],
+  [{ authorizer: Promise.resolve() }, 'authorizer'],
+])('a node does not start with %j', async (options, name) => {
+  await expect(createNode({ dataDir: new MemoryDataDir(), ...options })).rejects.toMatchObject({
+    code: 'NODE_INIT_INVALID',
+    message: expect.stringContaining(name),
+  })
+})
+
+test('a gateway takes an unknown value of requireAuth for true', async () => {
+  const { ask } = await startGateway(() => node, { requireAuth: 'Local' })
+  expect((await ask('GET', '/v1/auth/whoami')).json).toMatchObject({ code: 'AUTH_REQUIRED' })
+})
+
+test('a wallet without a grant is told the command for end users', async () => {
+  const { address: wallet, sign } = ethereumWallet()
+  const { nonce } = await post(`${node.gatewayUrl}/v1/auth/challenge`, {}, { wallet })
+  const proof = { wallet, nonce, signature: sign(nonce) }
+  expect(await post(`${node.gatewayUrl}/v1/auth/verify`, {}, proof)).toMatchObject({
+    code: 'NOT_AUTHORIZED',
+    error: expect.stringMatching(/debros grant 0x\w+ rows --namespace default/),
+  })
+})
+
 async function gatewayWith(kind: string, apiKeys) {
   const standalone = new CallerServices({ appName: 'default', bootstrapPeers: [node.multiaddrs[0]] })
   onTestFinished(() => standalone.close())
@@ -54,6 +84,30 @@ describe.each(['embedded', 'standalone'])('%s gateway', (kind) => {
     await expect(client.keys().whoAmI()).rejects.toMatchObject(INVALID)
     expect(await listing(text)).toMatchObject({ namespace: 'shop' })
   })
+})
+
+test('a configured key cannot be rotated, and stays valid', async () => {
+  const text = 'a key to keep'
+  const listing = await gatewayWith('embedded', [{ text, namespace: 'kept' }])
+  await listing(text)
+  const [{ id }] = await node.identity.list({ namespace: 'kept' })
+  await expect(node.identity.rotate(id, { overlapMs: 0 })).rejects.toMatchObject({
+    code: 'KEY_INVALID',
+    message: expect.stringContaining('gateway.api_keys'),
+  })
+  expect(await listing(text)).toMatchObject({ namespace: 'kept' })
+})
+
+test('the console rejects a configured key that is now listed for another namespace', async () => {
+  const [text, dataDir] = ['a key that moves', new MemoryDataDir()]
+  const sessionWith = async (namespace) => {
+    await using own = await createNode({ dataDir, gateway: { apiKeys: [{ text, namespace }] } })
+    const headers = { 'x-api-key': text }
+    await fetch(`${own.gatewayUrl}/v1/auth/whoami`, { headers }) // waits until the key is registered
+    return await post(`${own.gatewayUrl}/console/api/session`, headers)
+  }
+  expect(await sessionWith('shop')).toMatchObject({ namespace: 'shop' })
+  expect(await sessionWith('test')).toMatchObject(INVALID)
 })
 
 test("logging out everywhere ends the wallet's API key, and no token buys another", async () => {

@@ -7,7 +7,7 @@ export {
 } from './cluster-secret.ts'
 export { readDocument } from './document.ts'
 export { homeOf } from './expand-path.ts'
-export { type Checked, defaultOptions, type OptionsOf } from './options.ts'
+export { type Checked, checkSwitchesAndTrust, defaultOptions, type OptionsOf } from './options.ts'
 export { ConfigError } from './problems.ts'
 export { readConfig, readGatewayConfig } from './read-config.ts'
 export { checkRequiredSettings, REQUIRED_SETTINGS_FILE, recordRequiredSettings } from './required-settings.ts'

@@ -3,6 +3,7 @@
  * in the options of a node. Types and defaults of these options come from the table of settings, too.
  */
 
+import { DebrosError } from '../../base/index.ts'
 import type { OptionOwner } from './settings/setting.ts'
 import { SETTING_PATHS, type SETTINGS, type SettingPath, type SettingValue, settingAt } from './settings.ts'
 
@@ -56,6 +57,31 @@ function put(group: Group, [name = '', ...inner]: readonly string[], value: unkn
   else {
     group[name] ??= {}
     put(group[name] as Group, inner, value) // safe cast: this function created the group
+  }
+}
+
+const TRUST_LISTS: readonly SettingPath[] = [
+  'node.trusted_origins',
+  'node.trusted_gateways',
+  'gateway.allowed_origins',
+  'gateway.trusted_proxies',
+]
+
+/**
+ * Checks a program's switches and lists of trusted callers against the schemas of their settings. A wrong value there
+ * would not fail, but admit somebody: `'false'` is truthy, and `10.0.0.0/` matches every address. Throws
+ * `NODE_INIT_INVALID`.
+ */
+export function checkSwitchesAndTrust(owner: OptionOwner, options: object | undefined): void {
+  for (const path of SETTING_PATHS) {
+    const { kind, schema, fills } = settingAt(path)
+    const [of, ...names] = fills?.split('.') ?? []
+    if (of !== owner || !(kind === 'boolean' || TRUST_LISTS.includes(path))) continue
+    const value = names.reduce<unknown>((group, name) => Object(group)[name], options)
+    const problem = value === undefined ? undefined : schema.safeParse(value).error?.issues[0]?.message
+    if (problem === undefined) continue
+    const message = `the ${owner}'s option ${names.join('.')} is ${JSON.stringify(value)}: ${problem}`
+    throw new DebrosError('NODE_INIT_INVALID', message)
   }
 }
 

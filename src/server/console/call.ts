@@ -18,11 +18,11 @@ import {
 import type { AppMonitor, Credential, NodeServices } from '../../api/index.ts'
 import { checkNamespace, DEFAULT_NAMESPACE, DebrosError, hasErrorCode, isProxied } from '../../base/index.ts'
 import {
+  authenticateKey,
   type CallerOptions,
   type CallerRights,
   type GatewayInit,
   json,
-  presentedKey,
 } from '../gateway/index.ts'
 import { type HttpHost, type HttpReply, type HttpRequest, readCredentials } from '../http/index.ts'
 import type { Ability, Allowed } from './contract.ts'
@@ -137,10 +137,12 @@ export async function identify(node: NodeServices, init: CallerInit): Promise<Co
 }
 
 async function authenticate({ identity }: NodeServices, init: CallerInit): Promise<Principal> {
-  const { headers, remoteAddress, authorizer, remoteUsers } = init
+  const { headers, remoteAddress, authorizer, remoteUsers, apiKeys = [] } = init
   const isBehindProxy = isLoopback(remoteAddress) && isProxied(headers)
   const address = isBehindProxy ? proxiedAddress(remoteAddress) : remoteAddress
-  const credential = await credentialIn(headers, init.apiKeys)
+  const credential = credentialIn(headers)
+  if (credential.kind === 'key')
+    return await authenticateKey(apiKeys, credential.text, (key) => identity.authenticate(key, address))
   if (authorizer.enabled || remoteUsers === undefined) return await identity.authenticate(credential, address)
   // The password is a 256-bit key, so wrong ones need no throttling.
   if (credential.kind === 'user' && remoteUsers.allows(credential, 'all')) return principalOf(credential)
@@ -151,14 +153,11 @@ async function authenticate({ identity }: NodeServices, init: CallerInit): Promi
   })
 }
 
-async function credentialIn(
-  headers: IncomingHttpHeaders,
-  apiKeys: GatewayInit['apiKeys'] = [],
-): Promise<Credential> {
+function credentialIn(headers: IncomingHttpHeaders): Credential {
   const { token, keys, user } = readCredentials(headers)
   const [key] = keys
   if (token !== undefined) return { kind: 'token', text: token }
-  if (key !== undefined) return presentedKey(apiKeys, key)
+  if (key !== undefined) return { kind: 'key', text: key }
   return user === undefined ? { kind: 'none' } : { kind: 'user', ...user }
 }
 

@@ -173,7 +173,8 @@ class Console implements HttpPart {
       const node = this.#components.node()
       if (node === undefined) throw new HttpError(503, 'the node is still starting')
       const { authorizer = ALLOW_ALL, remoteUsers, apiKeys } = this.#init
-      const requireAuth = this.#state.isGateway && (this.#init.requireAuth ?? true) === true
+      const isOptional = this.#init.requireAuth === false || this.#init.requireAuth === 'local'
+      const requireAuth = this.#state.isGateway && !isOptional
       const namespace = String(headers['x-namespace'] ?? '')
       const caller = handler.isPublic
         ? STRANGER

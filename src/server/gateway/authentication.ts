@@ -6,7 +6,7 @@ import type { Credential, TentativeCredential } from '../../api/index.ts'
 import { DEFAULT_NAMESPACE, DebrosError, errorMessage, hasErrorCode } from '../../base/index.ts'
 import { visitedNamespace } from '../../sql/portable/index.ts'
 import { hasCredentialInUrl, readCredentials } from '../http/index.ts'
-import { keyTextOf, listedNamespaces, presentedKey } from './configured-keys.ts'
+import { authenticateKey, keyTextOf, listedNamespaces } from './configured-keys.ts'
 import { GatewayError } from './errors.ts'
 import type { NodeWide } from './node-wide.ts'
 import type { DataServices, GatewaySettings } from './types.ts'
@@ -81,8 +81,8 @@ export class Authentication {
 
   async #admitAnonymous(services: DataServices, request: AuthenticationRequest): Promise<GatewayCaller> {
     const { requireAuth } = this.#settings
-    if (requireAuth === true) throw missingKey()
     if (requireAuth === 'local') await admit(services, request.address)
+    else if (requireAuth !== false) throw missingKey()
     return this.anonymous
   }
 
@@ -135,27 +135,18 @@ export class Authentication {
   async #recognizeKey(authenticate: Authenticate, keys: readonly string[]): Promise<GatewayCaller> {
     const { apiKeys } = this.#settings
     for (const key of keys) {
-      const presented = presentedKey(apiKeys, key)
-      if (presented.isListed) await this.#nodeWide.untilKeys()
+      const isListed = listedNamespaces(apiKeys, key).length > 0
+      if (isListed) await this.#nodeWide.untilKeys()
       try {
-        const principal = await authenticate(presented)
+        const principal = await authenticateKey(apiKeys, key, authenticate)
         const { namespace } = isBound(principal) ? principal : this.#settings
-        // Nodes leave this check to a standalone gateway, and none of them knows for which namespace a key is listed.
-        if (
-          principal.kind === 'key' &&
-          principal.isConfigured &&
-          !listedNamespaces(apiKeys, key).includes(namespace)
-        )
-          throw invalidKey(
-            'gateway.api_keys does not list this API key for the namespace that it was first configured for',
-          )
         return { principal, namespace, method: 'api_key', credential: key }
       } catch (error) {
         if (!hasErrorCode(error, 'AUTH_INVALID')) throw error
         // Whoever sends exactly a listed key, or the public one of visitors, may know why it fails.
         if (apiKeys.some(({ text }) => text === key) || visitedNamespace(key) !== undefined)
           throw invalidKey(errorMessage(error))
-        if (presented.isListed || keyTextOf(key) === key) throw error
+        if (isListed || keyTextOf(key) === key) throw error
       }
     }
     // API keys contain no dots, so a credential with a dot is probably an opaque (non-JWT) access token. Google issues

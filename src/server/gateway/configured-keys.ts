@@ -7,6 +7,7 @@
  */
 import { hash } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Principal } from '../../api/access/index.ts'
 import { type Credential, parseApiKey, splitWalletKey } from '../../api/index.ts'
 import { CONFIGURED_KEY_NAME } from '../../auth/index.ts'
 import { checkNamespace, DebrosError, errorMessage, type Logger } from '../../base/index.ts'
@@ -26,10 +27,22 @@ export function parseConfiguredKeys(list: string, namespace: string): readonly C
     .filter(({ text }) => text !== '')
 }
 
-/** The credential for an API key that a caller has sent to a gateway with these configured keys. */
-export function presentedKey(keys: readonly ConfiguredKey[], text: string): Credential & { kind: 'key' } {
-  const isListed = listedNamespaces(keys, text).length > 0
-  return { kind: 'key', text: isListed ? keyTextOf(text) : text, isListed }
+/** Authenticates an API key that a caller has sent to a server with these configured keys. */
+export async function authenticateKey(
+  keys: readonly ConfiguredKey[],
+  text: string,
+  authenticate: (credential: Credential) => Promise<Principal>,
+): Promise<Principal> {
+  const namespaces = listedNamespaces(keys, text)
+  const isListed = namespaces.length > 0
+  const principal = await authenticate({ kind: 'key', text: isListed ? keyTextOf(text) : text, isListed })
+  // Nodes leave this check to a standalone gateway, and none of them knows for which namespace a key is listed.
+  if (principal.kind === 'key' && principal.isConfigured && !namespaces.includes(principal.namespace)) {
+    const message =
+      'gateway.api_keys does not list this API key for the namespace that it was first configured for'
+    throw new DebrosError('AUTH_INVALID', message)
+  }
+  return principal
 }
 
 export function listedNamespaces(keys: readonly ConfiguredKey[], text: string): readonly string[] {

@@ -1,7 +1,7 @@
 export { GatewayApplication } from './application.ts'
 export { type CallerOptions, type CallerRights, callerOptionsOf, rightsOf } from './caller-rights.ts'
 export { ClientAddresses } from './client-address.ts'
-export { keyTextOf, parseConfiguredKeys, presentedKey } from './configured-keys.ts'
+export { authenticateKey, keyTextOf, parseConfiguredKeys } from './configured-keys.ts'
 export { connected, errorBody } from './errors.ts'
 export { FEED_ROUTES } from './feeds.ts'
 export { rangeOf } from './files.ts'
