@@ -49,18 +49,14 @@ export const WALLET_GRANTS: readonly Bug[] = [
         caughtBy: [unit('cluster/gateway-credentials', 'a configured key works only where it is listed')],
       },
       {
-        what: 'an I/O worker takes every caller for a gateway',
+        what: 'a key keeps the namespace for which it is no longer listed',
         edits: [
-          edit(
-            'src/server/workers/clients.ts',
-            'mayBeGateway(this.#components.host, parts.isTrustedGateway)',
-            'true',
-          ),
+          edit('src/server/gateway/configured-keys.ts', '!namespaces.includes(principal.namespace)', 'false'),
         ],
         caughtBy: [
           unit(
-            'cluster/io-worker-clients',
-            'decides for itself whether a caller may present a configured key',
+            'cluster/gateway-credentials',
+            'the console rejects a configured key that is now listed for another namespace',
           ),
         ],
       },
