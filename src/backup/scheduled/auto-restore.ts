@@ -14,8 +14,10 @@ import {
   decodeKeyFile,
   errorMessage,
   formatDuration,
+  hasErrorCode,
   type Logger,
 } from '../../base/index.ts'
+import { pause } from '../../base/system/index.ts'
 import { isBackup, openLayers } from '../format/index.ts'
 import { objectNameOf } from '../stores/config.ts'
 import { DirectoryStore } from '../stores/directory.ts'
@@ -25,6 +27,8 @@ import type { AutoRestoreConfig } from './config.ts'
 
 const GROUP = 'downloader'
 const NAMES = ['num_downloads_ok', 'num_downloads_fail', 'num_downloads_skipped', 'num_bytes'] as const
+
+const RETRY_MS = 100
 
 const GZIP_MAGIC = Buffer.from([0x1f, 0x8b])
 const SQLITE_MAGIC = Buffer.from('SQLite format 3\0')
@@ -64,7 +68,7 @@ export async function restoreOnce(
   config: AutoRestoreConfig,
   signal: AbortSignal,
 ): Promise<void> {
-  const { hasData, isLeader, load, restoreAll, counters, logger } = components
+  const { hasData, isLeader, load, counters, logger } = components
   if (!isLeader() || (await hasData())) {
     counters.add(GROUP, 'num_downloads_skipped')
     logger.info(
@@ -81,10 +85,11 @@ export async function restoreOnce(
       const key = config.keyFile === undefined ? undefined : decodeKeyFile(await readFile(config.keyFile))
       const { start, chunks } = await openLayers(createReadStream(path), key)
       const isFull = isBackup(start)
-      if (!isFull) await chunks[Symbol.asyncIterator]().return?.()
+      await chunks[Symbol.asyncIterator]().return?.()
       // The time limit covers only reading the backup, not importing it, because import time grows with the file's
       // size.
-      if (isFull) await restoreAll(chunks, { signal })
+      const read = async () => (await openLayers(createReadStream(path), key)).chunks
+      if (isFull) await restoreFull(components, read, { timeoutMs: config.timeoutMs, signal })
       else await load(databaseIn(path, limit, count), { ...ANY_SIZE, timeoutMs: config.timeoutMs, signal })
       counters.add(GROUP, 'num_downloads_ok')
       logger.info(
@@ -104,6 +109,25 @@ export async function restoreOnce(
       { error: reason },
       'automatic restore failed; starting anyway, because continue_on_failure is set',
     )
+  }
+}
+
+/** A backup with durable topics needs every member, and those of a new cluster may still be starting. */
+async function restoreFull(
+  { restoreAll, logger }: AutoRestoreComponents,
+  read: () => Promise<Source>,
+  { timeoutMs, signal }: { readonly timeoutMs: number; readonly signal: AbortSignal },
+): Promise<unknown> {
+  const untilMs = performance.now() + timeoutMs
+  for (;;) {
+    try {
+      return await restoreAll(await read(), { signal })
+    } catch (error) {
+      // A restore that has changed data fails with another code.
+      if (!hasErrorCode(error, 'NODE_UNREACHABLE') || performance.now() >= untilMs) throw error
+      logger.warn({ error: errorMessage(error) }, 'automatic restore is waiting for a member')
+      if (!(await pause(RETRY_MS, signal))) throw error
+    }
   }
 }
 

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { declareDownloaderCounters, restoreOnce } from '../../../../src/backup/scheduled/auto-restore.ts'
 import type { AutoRestoreConfig } from '../../../../src/backup/scheduled/config.ts'
 import type { ObjectStore } from '../../../../src/backup/stores/object-store.ts'
-import { Counters, silentLogger } from '../../../../src/base/index.ts'
+import { Counters, DebrosError, silentLogger } from '../../../../src/base/index.ts'
 
 let directory: string
 
@@ -22,7 +22,7 @@ const DATABASE = Buffer.concat([Buffer.from('SQLite format 3\0'), Buffer.alloc(2
 
 async function restore(
   config: Partial<AutoRestoreConfig> = {},
-  node: { leads?: boolean; hasData?: boolean; failure?: Error } = {},
+  node: { leads?: boolean; hasData?: boolean; failure?: Error; restoreAll?: (source) => Promise<void> } = {},
   bucket?: Pick<ObjectStore, 'url' | 'read'>,
 ) {
   const counters = new Counters()
@@ -42,7 +42,7 @@ async function restore(
         if (node.failure !== undefined) throw node.failure
         loaded = Buffer.concat(chunks)
       },
-      restoreAll: async () => {},
+      restoreAll: node.restoreAll ?? (async () => {}),
       counters,
       logger: silentLogger,
       store: { ...bucket!, stagingDirectory: join(directory, 'transfers') },
@@ -67,6 +67,23 @@ describe('automatic restore', () => {
     expect(loaded?.equals(DATABASE)).toBe(true)
     expect(bytesMax, 'whatever its size').toBe(Number.POSITIVE_INFINITY)
     expect(counts).toEqual([1, 0, 0])
+  })
+
+  test.each([
+    ['is tried again while a member is unreachable', 'NODE_UNREACHABLE', 30_000, [1, 0, 0]],
+    ['fails if the member is unreachable for longer than the timeout', 'NODE_UNREACHABLE', 50, [0, 1, 0]],
+    ['is not tried again once it has changed data', 'RESTORE_INTERRUPTED', 30_000, [0, 1, 0]],
+  ] as const)('automatic restore - a full backup %s', async (_, code, timeoutMs, expected) => {
+    const backup = Buffer.from(`${'about.json'.padEnd(257, '\0')}ustar`.padEnd(1_024, '\0'))
+    await writeFile(join(directory, 'db'), gzipSync(backup))
+    let attempts = 0
+    const restoreAll = async (source) => {
+      expect(Buffer.concat(await Array.fromAsync(source))).toEqual(backup)
+      if (++attempts < 3) throw new DebrosError(code, 'not now')
+    }
+    const { counts, failure } = await restore({ timeoutMs }, { restoreAll })
+    expect(counts).toEqual(expected)
+    if (expected[1]) expect(failure).toMatchObject({ code: 'AUTO_RESTORE_FAILED', cause: { code } })
   })
 
   test('automatic restore - the newest backup of a directory', async () => {
