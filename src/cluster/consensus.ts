@@ -14,6 +14,7 @@ import type {
   ReadScope,
   SnapshotMeta,
   Successors,
+  WriteScope,
 } from '../raft/index.ts'
 import { DEFAULT_TIMEOUT_MS } from './defaults.ts'
 
@@ -191,6 +192,16 @@ export class Consensus {
   /** Whether all log entries that can change the cluster's settings are applied. See {@link RaftDriver.settingsApplied}. */
   get settingsApplied(): boolean {
     return this.#driver.settingsApplied
+  }
+
+  /** See {@link RaftDriver.lastUnapplied}. */
+  lastUnapplied(through: number, matches: (scope: WriteScope) => boolean): number {
+    return this.#driver.lastUnapplied(through, matches)
+  }
+
+  /** See {@link RaftDriver.previousConfig}. */
+  get previousConfig(): ClusterConfig | undefined {
+    return this.#driver.previousConfig
   }
 
   /** Whether {@link config} is committed; until then it may still be rolled back. */

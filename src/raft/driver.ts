@@ -37,7 +37,7 @@ import {
   stoppedError,
   transferFailed,
 } from './requests.ts'
-import type { ReadScope } from './scoped-reads.ts'
+import { ENTRIES_EXAMINED_MAX, type ReadScope, type WriteScope } from './scoped-reads.ts'
 import { coreSettings } from './settings.ts'
 import { SnapshotKeeper } from './snapshot-keeper.ts'
 import { SnapshotRetention } from './snapshot-retention.ts'
@@ -481,6 +481,20 @@ export class RaftDriver {
     return entries.length <= EXAMINED_MAX && entries.every((entry) => scopes.of(entry) !== 'all')
   }
 
+  /**
+   * The index of the last unapplied entry up to `through`, committed or not, whose scope `matches`. 0 if there is none,
+   * and `through` if unsure.
+   */
+  lastUnapplied(through: number, matches: (scope: WriteScope) => boolean): number {
+    const { scopes } = this.#components
+    const { index } = this.#state
+    if (through <= index) return 0
+    if (scopes === undefined || through - index > ENTRIES_EXAMINED_MAX || this.termAt(index) === undefined)
+      return through
+    const entries = (this.#core as RaftCore).entriesAfter(index)
+    return entries.findLast((entry) => entry.index <= through && matches(scopes.of(entry)))?.index ?? 0
+  }
+
   /** Transfers leadership. Calls back when this node no longer leads. Errors: `RAFT_TRANSFER_FAILED`. */
   transferLeadership(to: Successors, done: Callback): void {
     if (this.#core?.role !== 'leader' || this.#stopped) {
@@ -568,6 +582,11 @@ export class RaftDriver {
   /** The membership in force. Empty until the node has received one. */
   get config(): ClusterConfig {
     return this.#core?.config ?? EMPTY_CONFIG
+  }
+
+  /** The membership before {@link config}, unless it has been compacted. It is always committed. */
+  get previousConfig(): ClusterConfig | undefined {
+    return this.#core?.previousConfig
   }
 
   /** Whether the membership in force is committed. */

@@ -40,7 +40,7 @@ interface ScopedReadsComponents {
 }
 
 /** The most entries examined in one step. More would block the Raft thread. */
-const EXAMINED_MAX = 10_000
+export const ENTRIES_EXAMINED_MAX = 10_000
 const ALL = ''
 
 export class ScopedReads {
@@ -86,7 +86,7 @@ export class ScopedReads {
       this.#last.delete(key)
     }
     this.#examinedIndex = Math.max(this.#examinedIndex, applied)
-    if (through - this.#examinedIndex > EXAMINED_MAX) return false
+    if (through - this.#examinedIndex > ENTRIES_EXAMINED_MAX) return false
     while (this.#examinedIndex < through) {
       const entry = unapplied(this.#examinedIndex + 1)
       if (entry?.index !== this.#examinedIndex + 1) return false

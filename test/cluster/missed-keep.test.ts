@@ -60,10 +60,20 @@ test(
     expect(await pubsubOf(up).topics({ kept: true })).toEqual([])
     await pubsubOf(up).keep('orders', MEMORY, used)
 
-    // The member comes back alone, and still knows which namespace uses durable topics.
-    await Promise.all([cluster.kill(leader), cluster.kill(up)])
-    await cluster.restart(down)
+    await cluster.kill(up)
     const data = Buffer.from('x')
+    const { node } = cluster.nodes[leader]
+    await expect(node.storage.put(data, data, { timeoutMs: 100 })).rejects.toMatchObject({
+      outcome: 'unknown',
+    })
+    await cluster.kill(leader)
+    await cluster.restart(leader)
+    // Neither the failed attempts nor the uncommitted write make the namespace need a quorum.
+    expect(await pubsubOf(leader).publishWithReceipt('orders', data)).toEqual({ stored: false })
+    await cluster.kill(leader)
+
+    // The member comes back alone, and still knows which namespace uses durable topics.
+    await cluster.restart(down)
     await expect(pubsubOf(down).publish('orders', data, used)).rejects.toMatchObject({
       code: 'RAFT_NO_LEADER',
     })

@@ -108,8 +108,8 @@ export const WITHDRAWALS: readonly Bug[] = [
         ],
         caughtBy: [
           unit(
-            'cluster/missed-keep',
-            'missed keep - the first topic of a namespace needs every member, however often it is tried',
+            'unit/pubsub/durable/topics-lease',
+            'topics lease - a member that fails during an announcement must confirm the retry',
           ),
         ],
       },

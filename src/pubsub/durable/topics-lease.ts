@@ -54,8 +54,8 @@ export class TopicsLease {
   readonly #peerId: string
   /** The end of the log at startup. After a power failure, the node may have applied more than it remembers. */
   readonly #storedIndex: number
-  /** The membership that this node was last found to have applied. */
-  #appliedConfig: ClusterConfig | undefined
+  /** The index that this node must apply to know all announced namespaces, and the membership that it was found for. */
+  #needed: { readonly config: ClusterConfig; index: number } | undefined
   /** The calls that wait for the lease, by namespace, in the order of their arrival. */
   readonly #held = new Map<string, Set<HeldCall>>()
   #endsMs = Number.NEGATIVE_INFINITY
@@ -82,12 +82,29 @@ export class TopicsLease {
   #knowsNamespaces(): boolean {
     const { consensus } = this.#components
     if (!consensus.resumed) return false
-    if (this.#appliedConfig === consensus.config) return true
-    const { applied, lastIndex, config, configIndex } = consensus.status
-    if (applied < Math.max(configIndex, Math.min(this.#storedIndex, lastIndex))) return false
-    if (!config.members.some(({ peerId }) => peerId === this.#peerId)) return false
-    this.#appliedConfig = config
+    if (this.#needed?.config !== consensus.config)
+      this.#needed = { config: consensus.config, index: this.#neededIndex() }
+    if (this.#needed.index === 0) return true
+    const { applied, lastIndex, config } = consensus.status
+    if (!this.#isIn(config) || applied < Math.min(this.#needed.index, lastIndex)) return false
+    this.#needed.index = 0
     return true
+  }
+
+  #neededIndex(): number {
+    const { consensus } = this.#components
+    const { config, configIndex } = consensus.status
+    // A new member's entry may be rolled back, and an announcement take its place without asking this node.
+    const ownIndex = this.#isIn(config) && this.#isIn(consensus.previousConfig) ? 0 : Math.max(1, configIndex)
+    const through = Math.max(configIndex, this.#storedIndex)
+    return Math.max(
+      ownIndex,
+      consensus.lastUnapplied(through, (scope) => scope === 'all' || scope === TOPICS_SCOPE),
+    )
+  }
+
+  #isIn(config: ClusterConfig | undefined): boolean {
+    return config?.members.some(({ peerId }) => peerId === this.#peerId) === true
   }
 
   /** Whether a publish to a topic that seems plain must go through {@link hold}. Renews a lease that is half over. */
@@ -169,13 +186,21 @@ export class TopicsLease {
     if (streams.has({ namespace, name: KNOWN })) return
     // Versions up to 0.5.0 have kept topics without these streams.
     if (!streams.hasAny(namespace, streamName(''))) {
-      if (!streams.has({ namespace, name: ANNOUNCED })) await mark(ANNOUNCED)
-      // Half of the time, so that this error arrives before the caller's own timeout.
-      const timeoutMs = Math.min(MEMBERS_WAIT_MS, Math.ceil(limitsOf(options).timeoutMs / 2))
-      const ids = await this.#notCaughtUp(timeoutMs, options.signal)
-      if (ids.length > 0) throw notAnnounced(namespace, ids)
+      if (!streams.has({ namespace, name: ANNOUNCED })) {
+        // The stream costs the namespace its publishing without a quorum, so do not write it while a member is down.
+        await this.#askAll(namespace, options)
+        await mark(ANNOUNCED)
+      }
+      await this.#askAll(namespace, options)
     }
     await mark(KNOWN)
+  }
+
+  async #askAll(namespace: string, options: CallOptions): Promise<void> {
+    // A third of the time for each round, so that this error arrives before the caller's own timeout.
+    const timeoutMs = Math.min(MEMBERS_WAIT_MS, Math.ceil(limitsOf(options).timeoutMs / 3))
+    const ids = await this.#notCaughtUp(timeoutMs, options.signal)
+    if (ids.length > 0) throw notAnnounced(namespace, ids)
   }
 
   /** Resolves once no member has a lease without knowing the topics that are durable now. Never rejects. */

@@ -611,6 +611,10 @@ export class RaftCore {
     return this.#state.log.configs.currentIndex <= this.#state.log.commit
   }
 
+  get previousConfig(): ClusterConfig | undefined {
+    return this.#state.log.configs.previous
+  }
+
   /** All nodes whose messages are accepted; see {@link ConfigHistory.membersSince}. */
   get knownMembers(): Member[] {
     return this.#state.log.configs.membersSince(this.#state.log.commit)

@@ -62,6 +62,15 @@ test('settings - count as applied unless an unapplied entry, even an uncommitted
   expect(bench.driver.settingsApplied).toBe(false)
 })
 
+test('last unapplied entry - is found by its scope, even if it is uncommitted', () => {
+  const { bench, commit } = follower()
+  commit(sql('a'), kv('a'))
+  const entries = [command(4, 2, kv('a')), command(5, 2, kv('a')), command(6, 2, kv('b'))]
+  bench.receive({ type: 'append', ...FROM_LEADER, prevIndex: 3, prevTerm: 2, commit: 3, entries })
+  const last = (through, name) => bench.driver.lastUnapplied(through, ({ namespace }) => namespace === name)
+  expect([last(6, 'a'), last(4, 'a'), last(5, 'b'), last(6, 'c')]).toEqual([5, 4, 0, 0])
+})
+
 describe('scoped reads', () => {
   const READS = {
     'sql a': sqlScope('a'),

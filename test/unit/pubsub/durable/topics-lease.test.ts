@@ -5,13 +5,15 @@ beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
 
 /** A node on which only the namespace `used` has durable topics. Its read indexes wait in `reads`. */
-function node(state = {}, { resumed = true } = {}) {
+function node(state = {}, { resumed = true, wasMember = false, topicsIndex = 0 } = {}) {
   const config = { members: [{ peerId: 'self' }] }
   const status = { applied: 9, lastIndex: 9, configIndex: 5, config, ...state }
   const reads: (() => void)[] = []
   const replayed = Promise.withResolvers<void>()
   const consensus = {
     ...{ status, config: status.config, resumed, resume: () => replayed.promise },
+    previousConfig: wasMember ? config : undefined,
+    lastUnapplied: () => topicsIndex,
     readIndex: () => new Promise<void>((resolve) => reads.push(resolve)),
   }
   const components = {
@@ -30,7 +32,7 @@ function node(state = {}, { resumed = true } = {}) {
     reads.shift()?.()
     await vi.advanceTimersByTimeAsync(0)
   }
-  return { lease, consensus, replayed, reads, sent, publish, confirm }
+  return { lease, components, consensus, replayed, reads, sent, publish, confirm }
 }
 
 test('topics lease - held messages keep their order, and delay no other namespace', async () => {
@@ -67,10 +69,33 @@ test('topics lease - is renewed in the background, and counts from the request',
 
 test.each([
   ['has not received its own membership', { config: { members: [] } }],
-  ['has not applied its own membership', { applied: 4, lastIndex: 4 }],
-  ['may have applied more before a power failure', { applied: 8 }],
-])('topics lease - a node that %s needs it in every namespace', (_, state) => {
-  expect(node(state).lease.mustHold('plain')).toBe(true)
+  ['has not applied its own membership', { applied: 4, lastIndex: 5 }],
+  ['may have applied an announcement before a power failure', { applied: 8 }, { topicsIndex: 9 }],
+])('topics lease - a node that %s needs it in every namespace', (_, state, log = {}) => {
+  expect(node(state, log).lease.mustHold('plain')).toBe(true)
+})
+
+test('topics lease - a change of other members does not make it necessary', () => {
+  expect(node({ applied: 8, configIndex: 9 }, { wasMember: true }).lease.mustHold('plain')).toBe(false)
+})
+
+test('topics lease - a member that fails during an announcement must confirm the retry', async () => {
+  vi.useRealTimers()
+  const { lease, consensus, components } = node({ config: { members: [{ peerId: 'away' }] } })
+  const marked: string[] = []
+  consensus.readIndex = async () => {}
+  Object.assign(components.kv.streams, {
+    has: ({ name }) => marked.includes(name),
+    hasAny: (_, prefix) => marked.some((name) => name.startsWith(prefix)),
+  })
+  Object.assign(components.rpc, {
+    call: async () => marked.length === 0 || Promise.reject(new Error('cut off')),
+  })
+  for (const _ of ['first', 'retry']) {
+    const announced = lease.announce('plain', { timeoutMs: 150 }, async (name) => marked.push(name))
+    await expect(announced).rejects.toMatchObject({ code: 'NODE_UNREACHABLE' })
+    expect(marked).toEqual(['keep:announced'])
+  }
 })
 
 test('topics lease - a restarted node waits for its own log, and not for a quorum', async () => {
