@@ -28,6 +28,7 @@ test('mustBeKept - a partitioned node does not acknowledge a message that it can
     retryable: true,
   })
   cluster.heal()
+  await cluster.converged() // a node that has long been without a leader rejects at once
   await away.pubsub.publish('orders', DATA, { mustBeKept: true })
   expect((await leader.pubsub.history('orders')).messages).toHaveLength(1)
 })
