@@ -87,7 +87,9 @@ function checkNodeOptions(options: NodeOptions): void {
   checkSwitchesAndTrust('gateway', options.gateway)
   // Anything else, such as a promise, would count as an authorizer that is turned off.
   if (options.authorizer !== undefined && typeof options.authorizer?.enabled !== 'boolean')
-    throw invalidInit('the authorizer must come from createAuthorizer() or from await readCredentialsFile()')
+    throw invalidInit(
+      'the authorizer must be createAuthorizer(…) or (await readCredentialsFile(…)).authorizer',
+    )
   const keys = options.gateway?.apiKeys ?? []
   if (!Array.isArray(keys) || !keys.every((key) => typeof key?.text === 'string' && key.text !== ''))
     throw invalidInit("the gateway's apiKeys must be a list of { text, namespace }, and no text may be empty")
