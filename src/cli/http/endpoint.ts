@@ -164,7 +164,12 @@ export class Endpoint {
       // A redirect must not cause a password or data to be sent unencrypted.
       if (url.protocol === 'https:' && next.protocol === 'http:')
         throw new AttemptFailure(`it redirects from https to ${next.origin}`, { outcome: 'not-applied' })
-      url = next
+      // The leader's advertised address may lead to another cluster from here. Without `redirect`, the node forwards.
+      const isListed = this.#init.hosts.some(
+        (host) => URL.parse(`${this.scheme}://${host}`)?.origin === next.origin,
+      )
+      if (isListed || !url.searchParams.has('redirect')) url = next
+      else url.searchParams.delete('redirect')
     }
   }
 

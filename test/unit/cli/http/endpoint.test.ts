@@ -27,6 +27,17 @@ function endpoint(hosts: readonly string[], init: Partial<EndpointInit> = {}): E
 
 const NOBODY = '127.0.0.1:1'
 
+test('a redirect that was asked for leads only to a listed host; otherwise the node forwards', async () => {
+  const leader = await listen((_, response) => response.end('leader'))
+  const follower = await listen(({ url }, response) => {
+    if (url.includes('redirect')) response.writeHead(301, { location: `http://${leader.host}${url}` })
+    response.end('forwarded')
+  })
+  const call = { method: 'POST', path: 'restore', query: { redirect: '' }, body: 'x' }
+  expect(await responseText(await endpoint([follower.host]).call(call))).toBe('forwarded')
+  expect(await responseText(await endpoint([follower.host, leader.host]).call(call))).toBe('leader')
+})
+
 describe('failover', () => {
   test('the next host answers - and is asked first from then on', async () => {
     const { host } = await listen((_, response) => response.end('yes'))
