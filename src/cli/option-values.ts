@@ -1,5 +1,6 @@
 /** Parsers for option values, shared by several commands. */
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import type { Readable } from 'node:stream'
 import { InvalidArgumentError, Option } from 'commander'
 import {
@@ -12,6 +13,7 @@ import {
   parseWrittenJson,
 } from '../base/index.ts'
 import type { ClientCredentials } from '../client/index.ts'
+import { projectFolder } from './project-folder.ts'
 
 export function timeoutMs(value: string): number {
   const ms = parseDuration(value)
@@ -80,18 +82,28 @@ export async function readValue(
   return Buffer.concat(chunks)
 }
 
-/** The namespace of the project in this folder, if there is one. Throws `CONFIG_INVALID` if its file does not tell. */
+/** What `cluster exec` passes on for a `debros.json` that names no namespace. */
+export const BROKEN_PROJECT = '?'
+
+/** The namespace of the project that this folder is in, if any. Throws `CONFIG_INVALID` if its file does not tell. */
 export function projectNamespace(): string | undefined {
   // `cluster exec` runs a command in a shared folder of a member, on behalf of the user's own.
   const { DEBROS_EXEC_PREFIX, DEBROS_EXEC_NAMESPACE } = process.env
+  if (DEBROS_EXEC_PREFIX && DEBROS_EXEC_NAMESPACE === BROKEN_PROJECT)
+    throw new DebrosError(
+      'CONFIG_INVALID',
+      'debros.json names no namespace. Correct it, or use --namespace NAME',
+    )
   if (DEBROS_EXEC_PREFIX) return DEBROS_EXEC_NAMESPACE || undefined
-  if (!existsSync('debros.json')) return undefined
+  const folder = projectFolder()
+  if (folder === undefined) return undefined
+  const file = join(folder, 'debros.json')
   try {
-    const { namespace } = Object(parseWrittenJson(readGivenText('debros.json')))
+    const { namespace } = Object(parseWrittenJson(readGivenText(file)))
     if (typeof namespace === 'string' && isNamespace(namespace)) return namespace
     throw new Error('"namespace" is missing or invalid')
   } catch (cause) {
-    const message = `debros.json names no namespace (${errorMessage(cause)}). Correct it, or use --namespace NAME`
+    const message = `${file} names no namespace (${errorMessage(cause)}). Correct it, or use --namespace NAME`
     throw new DebrosError('CONFIG_INVALID', message, { cause })
   }
 }
@@ -100,5 +112,5 @@ export function projectNamespace(): string | undefined {
 export function namespaceNamed(name: string): string {
   const namespace = name === '.' ? projectNamespace() : name
   if (namespace !== undefined) return namespace
-  throw new InvalidArgumentError('That needs a debros.json with a "namespace" in this folder.')
+  throw new InvalidArgumentError('That needs a debros.json with a "namespace" in this folder or above it.')
 }

@@ -1,5 +1,7 @@
 /** Commands act on the cluster and the namespace that the user means, or on none. */
-import { statSync, writeFileSync } from 'node:fs'
+import { once } from 'node:events'
+import { mkdirSync, statSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { newClient } from '../../src/client/index.ts'
 import { RemoteNetwork } from '../../src/client/services/network-info.ts'
@@ -14,6 +16,8 @@ vi.mock('../../src/cli/connect/operator.ts', async (original) => ({
   ...(await original()),
   ownCluster: () => ({ user: '', ...here }),
 }))
+
+const CLIENT = Object.getPrototypeOf(newClient({ appName: 'a' }))
 
 let local: DebrosNode
 let named: DebrosNode
@@ -88,6 +92,78 @@ test('an advertised or local API is used only if it has the id of the named clus
   here.apis.push(named.apiUrl)
   expect((await restore()).code).toBe(0)
   expect([await placeIn(local), await placeIn(named)]).toEqual([['local'], ['restored']])
+})
+
+test('a loopback API gets the password only if a cluster of this machine advertises it', async () => {
+  const passwords = []
+  await using listener = createServer(({ headers }, response) => {
+    passwords.push(headers.authorization)
+    response.writeHead(401).end()
+  }).listen(0, '127.0.0.1')
+  await once(listener, 'listening')
+  const apiUrl = `http://127.0.0.1:${listener.address().port}`
+  const env = { ...NAMES.BOOTSTRAP_PEERS(), DEBROS_USER: 'ann:secret' }
+  const members = vi.spyOn(RemoteNetwork.prototype, 'getPeers').mockResolvedValue([])
+  here.apis = [apiUrl]
+  expect((await debros('backup a.db', env)).error).toContain('it got no password')
+  members.mockResolvedValue([{ id: named.id, apiUrl }])
+  await debros('backup a.db', env)
+  // The connection is still to loopback.
+  const { config } = CLIENT
+  vi.spyOn(CLIENT, 'config').mockImplementation(function () {
+    return { ...config.call(this), bootstrapPeers: ['https://prod.invalid'] }
+  })
+  await debros('backup a.db', env)
+  expect(passwords).toEqual([undefined, `Basic ${btoa('ann:secret')}`, undefined])
+})
+
+test("an API key chooses the namespace for the HTTP API too, if it is this cluster's", async () => {
+  const keyOf = async (node) => ({
+    DEBROS_API_KEY: (await node.identity.issue({}, { namespace: 'shop' })).text,
+  })
+  const env = await keyOf(local)
+  expect((await debros('shell', env, 'SELECT * FROM place;')).out).toMatch(/\| shop/)
+  expect(await debros('restore new.sql --replace', env)).toMatchObject({
+    code: 2,
+    error: expect.stringContaining('--namespace shop'),
+  })
+  expect(await debros('backup a.db', await keyOf(named))).toMatchObject({
+    code: 1,
+    error: expect.stringContaining('cannot use DEBROS_API_KEY'),
+  })
+})
+
+test('doctor --config examines the node of that file, whatever a variable names', async () => {
+  writeFileSync('node.yaml', 'node:\n  data_dir: here\n')
+  const tried = []
+  vi.spyOn(CLIENT, 'connect').mockImplementation(async function () {
+    tried.push(...this.config().bootstrapPeers)
+    throw new Error('not dialed')
+  })
+  for (const name of Object.keys(NAMES))
+    await debros('doctor --config node.yaml', await NAMES[name]()).catch(() => {})
+  expect(tried).toHaveLength(3 * new Set(tried).size)
+})
+
+test('errors say what to do if another node has the port of stopped ones, and about VACUUM', async () => {
+  expect((await debros('exec VACUUM')).error).toContain('"debros shell"')
+  expect((await debros('shell', {}, 'VACUUM;')).code).toBe(0)
+  Object.assign(here, { apis: [], peers: [local.multiaddrs[0].replace(local.peerId, named.peerId)] })
+  expect((await debros('query SELECT(1)')).error).toContain('"debros dev"')
+})
+
+test('under cluster exec, a broken debros.json stops only the commands that need its namespace', async () => {
+  vi.stubEnv('DEBROS_EXEC_PREFIX', 'debros cluster exec --').stubEnv('DEBROS_EXEC_NAMESPACE', '?')
+  expect((await debros('query SELECT(1)')).error).toContain('debros.json names no namespace')
+  expect((await debros('query SELECT(1) --namespace shop')).code).toBe(0)
+})
+
+test("a project's subfolder belongs to the project", async () => {
+  writeFileSync('debros.json', '{ "namespace": "shop" }')
+  mkdirSync('scripts/old', { recursive: true })
+  process.chdir('scripts/old')
+  await debros('exec DELETE/**/FROM`place`')
+  expect([await placeIn(local), await placeIn(local, 'shop')]).toEqual([['local'], []])
 })
 
 test('the usual ports do not stand in for the stopped nodes whose data is here', async () => {

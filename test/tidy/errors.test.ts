@@ -174,6 +174,7 @@ describe('this tree', () => {
       "src/api/transaction.ts: isOfStatement ? 'SQL_FAILED' : code",
       'src/base/calls.ts: code',
       'src/base/chosen-ids.ts: code',
+      'src/cli/http/find-api.ts: cause.code',
       'src/cli/migrate/connection.ts: cause.code',
       'src/cli/migrate/connection.ts: code',
       'src/client/link/cluster-link.ts: code',

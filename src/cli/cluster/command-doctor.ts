@@ -135,12 +135,12 @@ async function examine(options: DoctorOptions, io: Io): Promise<Examined> {
   // Stop at invalid node settings only if --config was given. Otherwise the error may be a false alarm: the settings
   // may come from a client's environment variables, whose addresses need not be valid for a node.
   if (isInvalid && options.config !== undefined) return { findings: [settings] }
-  const given = clientConfig(options, io)
-  // Without --peers, the configuration file determines which node to examine.
+  // Without --peers or --url, the configuration file determines which node to examine, whatever variables are set.
   const usesConfigFile =
-    !isInvalid && options.config !== undefined && (options.peers ?? given.url) === undefined
+    !isInvalid && options.config !== undefined && (options.peers ?? options.url) === undefined
+  const given = clientConfig(usesConfigFile ? { ...options, peers: ownAddresses(settings) } : options, io)
   await using client = await openClient(
-    usesConfigFile ? { ...given, bootstrapPeers: ownAddresses(settings) } : given,
+    given,
     isInvalid ? undefined : { addresses: ownAddresses(settings), dataDir: settings.node.dataDir },
   )
   try {

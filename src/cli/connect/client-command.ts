@@ -9,7 +9,7 @@ import { type ClientOptions, clientConfig, wantsJson } from './client-options.ts
 import { adviseOnNoListener } from './connection-errors.ts'
 import { impliedNamespace, namespaceOfKey } from './implied-namespace.ts'
 import { openClient } from './open-client.ts'
-import { OPERATOR_HINT } from './operator.ts'
+import { OPERATOR_HINT, ownCluster } from './operator.ts'
 import { NO_RESPONSE, NO_RESPONSE_ADVICE, probePeers } from './probe.ts'
 import { suggestedCommand } from './suggested-command.ts'
 
@@ -130,6 +130,10 @@ async function explain(
   if (error.outcome === 'unknown') {
     return `${error.message}\nIt may have been applied. Check before you retry, or retry with the same --request-id.`
   }
+  const own = error.code === 'PEER_ID_WRONG' ? ownCluster() : undefined
+  // Another node has taken a port of the stopped ones.
+  if (own?.apis.length === 0 && peers.every((peer) => own.peers.includes(peer)))
+    return 'the cluster whose data is here is not running\nStart it, in a project with "debros dev", or name another with --peers.'
   if (error.code === 'PEER_UNREACHABLE') {
     const places = peers.map(shortAddress).join(', ')
     const why = withoutAddress(errorMessage(error.cause ?? error))

@@ -1,6 +1,7 @@
 /** Finds the nodes of this machine, through the files that they leave in their data directories. */
 import { existsSync, lstatSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
+import { projectFolder } from '../project-folder.ts'
 import { hasLinuxTables, type ListeningSocket, listeningSockets } from './listening-sockets.ts'
 
 /** The file in a data directory that holds the node's process id and HTTP API address. It is removed before the API closes. */
@@ -14,9 +15,10 @@ const LOCK_READS = 3
 
 const USUAL_DIRECTORIES = ['node', 'bootstrap', 'dev/node1', '']
 
-/** The data directories of the container image (or the user's choice), of the service, and the default. */
+/** The data directories of the container image (or the user's choice), of the service, the default, and the project's. */
 function roots(): readonly string[] {
-  return [process.env.DATA_DIR || [], '/opt/debros/data', 'data'].flat()
+  const ofProject = join(projectFolder() ?? '.', 'data')
+  return [...new Set([process.env.DATA_DIR || [], '/opt/debros/data', 'data', ofProject].flat())]
 }
 
 /** All directories in which a node may run. */

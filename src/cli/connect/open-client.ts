@@ -26,7 +26,7 @@ export async function openClient(
   if (config.url !== undefined) return newClient(config)
   const own = peers === undefined ? ownCluster() : undefined
   const bootstrapPeers = peers ?? own?.peers ?? defaultPeers(defaultBootstrapPeers(), node?.addresses)
-  const operator = own ?? operatorAtPeers(bootstrapPeers, node?.dataDir)
+  const operator = own?.user ? own : operatorAtPeers(bootstrapPeers, node?.dataDir)
   if (!operator?.user || (config.apiKey ?? config.credentials) !== undefined)
     return newClient({ ...config, bootstrapPeers })
   return newClient({ ...config, credentials: toCredentials(operator.user), bootstrapPeers: operator.peers })

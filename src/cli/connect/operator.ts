@@ -39,26 +39,51 @@ function operatedNodes(directories = dataDirectories()): readonly OperatedNode[]
     const user = readNodeFile(join(directory, OPERATOR_FILE))
     const bound = user === '' ? undefined : listenerOf(directory)
     if (bound === undefined || (isLoopback(bound.host) && !hostsApps(directory))) return []
-    const host = ['', '0.0.0.0', '::', 'localhost'].includes(bound.host) ? '127.0.0.1' : bound.host
-    const api = URL.parse(`http://${formatHostPort({ host, port: bound.port })}`)
+    const api = apiAt(bound)
     return api === null ? [] : { user, api, directory, peers: peerIn(directory)?.addresses ?? [] }
   })
 }
 
+function apiAt({ host, port }: { readonly host: string; readonly port: number }): URL | null {
+  const isLocal = ['', '0.0.0.0', '::', 'localhost'].includes(host)
+  return URL.parse(`http://${formatHostPort({ host: isLocal ? '127.0.0.1' : host, port })}`)
+}
+
+interface OwnCluster extends Operator {
+  readonly apis: readonly string[]
+}
+
 /**
- * The default node and its cluster's other local nodes, if they host an app. Commands then use only these: they may have
- * ports of their own, while another cluster has the usual ones. Under `debros cluster tunnel`, it is the tunnel's member.
+ * The default node and its cluster's other local nodes, if they run or host an app. Commands then use only these: they may
+ * have ports of their own, while another cluster has the usual ones. Under `debros cluster tunnel`, it is the tunnel's member.
  */
-export function ownCluster(): (Operator & { readonly apis: readonly string[] }) | undefined {
+export function ownCluster(): OwnCluster | undefined {
   const tunnel = currentTunnel()
   if (tunnel !== undefined) return { user: tunnel.user, peers: [tunnel.peer], apis: [tunnel.api] }
   const found = findLocalPeer()
-  const directory = found && dirname(found.source)
-  const user = directory && hostsApps(directory) && readNodeFile(join(directory, OPERATOR_FILE))
-  if (!user) return undefined
+  if (found === undefined) return undefined
+  const directory = dirname(found.source)
+  const user = readNodeFile(join(directory, OPERATOR_FILE))
+  if (!user || !hostsApps(directory)) return runningCluster(directory, user)
   const nodes = operatedNodes().filter((node) => node.user === user)
   const peers = new Set([...localAddresses().toReversed(), ...nodes.flatMap((node) => node.peers)])
   return { user, peers: [...peers], apis: [...new Set(nodes.map(({ api }) => api.origin))] }
+}
+
+/** The running nodes among `first` and those that share its operator. It has no user, because they may not ask for one. */
+function runningCluster(first: string, user: string): OwnCluster | undefined {
+  const others = dataDirectories().filter((one) => user && readNodeFile(join(one, OPERATOR_FILE)) === user)
+  const nodes = [...new Set([first, ...others])].flatMap((directory) => {
+    const bound = listenerOf(directory)
+    const api = bound?.port ? apiAt(bound) : null
+    return api === null ? [] : { api: api.origin, peers: peerIn(directory)?.addresses ?? [] }
+  })
+  if (nodes.length === 0) return undefined
+  const peers = nodes.flatMap((node) => node.peers)
+  // Loopback comes first, because other addresses need a credential.
+  const local = peers.filter((peer) => /^\/(?:ip4\/127\.|ip6\/::1\/)/.test(peer))
+  const ordered = new Set([...local, ...localAddresses(), ...peers])
+  return { user: '', peers: [...ordered], apis: [...new Set(nodes.map(({ api }) => api))] }
 }
 
 export interface Addressee {

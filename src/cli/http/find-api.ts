@@ -5,14 +5,17 @@
  */
 import type { Command } from 'commander'
 import { DebrosError, errorMessage } from '../../base/index.ts'
+import { isLoopbackHost, isUnspecified } from '../../node/config/index.ts'
 import { type ConnectionOptions, defaultApis, httpUrls } from '../connect/api-options.ts'
 import { connectOrFailFast } from '../connect/client-command.ts'
 import { clientConfig } from '../connect/client-options.ts'
 import { describeConnectionError } from '../connect/connection-errors.ts'
+import { namespaceOfKey } from '../connect/implied-namespace.ts'
 import { namedCluster, onlyForShell } from '../connect/named-cluster.ts'
 import { openClient } from '../connect/open-client.ts'
 import { ownCluster } from '../connect/operator.ts'
 import { isExposed } from '../connect/plain-http.ts'
+import { placeOf } from '../connect/probe.ts'
 import type { Io } from '../io.ts'
 import { connectionInit } from './connection.ts'
 
@@ -26,9 +29,12 @@ export async function findApi(command: Command, io: Io): Promise<void> {
   const use = (urls: readonly string[]): void => void command.setOptionValueWithSource('api', urls, 'env')
   if (named?.kind === 'shell') throw onlyForShell('--api')
   // The usual ports may be another cluster's while the nodes whose data is here are stopped.
-  if (named === undefined && ownCluster()?.apis.length !== 0) return
+  if (named === undefined && ownCluster()?.apis.length !== 0) return await checkKey(command, io)
   const listed = apisOfVariable(command, io)
-  if (named?.kind === 'api') return use(listed)
+  if (named?.kind === 'api') {
+    await checkKey(command, io)
+    return use(listed)
+  }
   try {
     use(await apisOfCluster(command.opts(), listed, io))
   } catch (cause) {
@@ -42,6 +48,26 @@ export async function findApi(command: Command, io: Io): Promise<void> {
       `Nothing was done. Give its address with --api, use "debros cluster tunnel --" after "cluster up", or ${otherwise}.`
     throw new DebrosError('NODE_UNREACHABLE', message, { cause, retryable: true })
   }
+}
+
+/** The HTTP API takes no API keys. So if one chooses the namespace, this checks as a client that it is this cluster's. */
+async function checkKey(command: Command, io: Io): Promise<void> {
+  const { namespace, user, userFile, all } = command.opts()
+  const isChosen = (namespace ?? user ?? userFile ?? all) !== undefined
+  const hasNamespace = command.options.some(({ long }) => long === '--namespace')
+  if (isChosen || !hasNamespace || namespaceOfKey(io.env.DEBROS_API_KEY) === undefined) return
+  await using client = await openClient(clientConfig({ timeout: ASK_MS }, io))
+  await connectOrFailFast(client).catch((cause: unknown) => {
+    if (!(cause instanceof DebrosError)) throw cause
+    const message = `cannot use DEBROS_API_KEY with this cluster: ${cause.message}\nNothing was done. Name the key's cluster with DEBROS_URL or --api, or unset the variable.`
+    throw new DebrosError(cause.code, message, { cause })
+  })
+}
+
+/** Whether the URL or multiaddr leads to whichever machine uses it. */
+function isLocal(address: string): boolean {
+  const { host = '' } = placeOf(address) ?? {}
+  return isLoopbackHost(host) || isUnspecified(host) || host.endsWith('.localhost')
 }
 
 /** The URLs in `RQLITE_NODES`. A user in them signs the command in, unless it has another. */
@@ -84,11 +110,22 @@ async function apisOfCluster(
     .flatMap(({ apiUrl }) =>
       URL.canParse(apiUrl) && !(wantsTls && isExposed(new URL(apiUrl))) ? apiUrl : [],
     )
-  const { fetch } = connectionInit(options, io.env)
+  const signedIn = connectionInit(options, io.env)
+  // This signs in only to a verified local node, as its own operator.
+  const { user: _user, userFile: _userFile, ...certificates } = options
+  const anonymous = connectionInit(certificates, {})
+  // Anything may listen on this machine's ports, unless a cluster that runs here says that they are its own.
+  const runsHere = client.config().bootstrapPeers.every(isLocal)
+  const mayGetPassword = (url: string): boolean =>
+    listed.includes(url) || (advertised.includes(url) && (runsHere || !isLocal(url)))
   const problemAt = async (url: string): Promise<string | undefined> => {
     const status = `${url.replace(/\/+$/, '')}/status?key=store.cluster_id`
+    const { fetch } = mayGetPassword(url) ? signedIn : anonymous
     const response = await fetch(status, { signal: AbortSignal.timeout(ASK_MS) })
-    if (response.status === 401) return 'needs a user with the permission status'
+    if (response.status === 401)
+      return mayGetPassword(url)
+        ? 'needs a user with the permission status'
+        : 'unverified, so it got no password'
     if (!response.ok) return `status ${response.status}`
     return (await response.json()) === clusterId ? undefined : 'another cluster'
   }

@@ -6,7 +6,7 @@ import { DebrosError } from '../../base/index.ts'
 import type { CommandContext } from '../command-context.ts'
 import { CLUSTER_FILE, TUNNELED, withTunnel } from '../connect/tunnel.ts'
 import { processStreams } from '../io.ts'
-import { projectNamespace } from '../option-values.ts'
+import { BROKEN_PROJECT, projectNamespace } from '../option-values.ts'
 import { formatFlags, shellQuoted } from '../shell-quoting.ts'
 import type { Host } from './cluster-file.ts'
 import { invalidFile, stepFailed } from './errors.ts'
@@ -83,7 +83,7 @@ export function addRemoteCommands(parent: Command, { io, finish, run }: CommandC
             guard + RUN_DEBROS,
             timeZone ?? 'UTC',
             prefixOf('exec', options),
-            projectNamespace() ?? '',
+            namespaceToPass(),
             ...args,
           )
       if (!options.shell) io.error(`Running on ${host.name} (${host.ssh}), in /var/tmp.`)
@@ -125,6 +125,15 @@ export function addRemoteCommands(parent: Command, { io, finish, run }: CommandC
       const env = { ...io.env, ...OTHER_CLUSTER, ...(tunnel.user !== '' && { DEBROS_USER: undefined }) }
       finish(await withTunnel(tunnel, () => run(args, { ...io, env })))
     })
+}
+
+/** Only the remote command knows whether it needs the project's namespace, so a broken file is its to report. */
+function namespaceToPass(): string {
+  try {
+    return projectNamespace() ?? ''
+  } catch {
+    return BROKEN_PROJECT
+  }
 }
 
 /** What to type before another command, to send it the same way. */

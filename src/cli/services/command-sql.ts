@@ -151,11 +151,15 @@ function rejectedWrite(error: unknown): unknown {
 }
 
 /**
- * Substitutes a more helpful error if the script has its own BEGIN and COMMIT, as dumps do. Such a script can never
- * succeed in `debros exec`.
+ * Substitutes a more helpful error if the script has its own BEGIN and COMMIT, as dumps do, or a VACUUM. Such a
+ * script can never succeed in `debros exec`.
  */
 function ownTransaction(error: unknown, statements: readonly string[]): unknown {
   if (!(error instanceof DebrosError) || error.code !== 'SQL_FAILED') return error
+  if (error.message.includes('cannot VACUUM from within a transaction')) {
+    const message = `"debros exec" runs a transaction, which cannot VACUUM. Enter "VACUUM;" in "debros shell"`
+    return new DebrosError('SQL_FAILED', message, { cause: error })
+  }
   const isOwn = statements.some((sql) =>
     ['begin', 'commit', 'rollback'].includes(transactionStepOf(sql).kind),
   )
