@@ -18,6 +18,14 @@ export interface RestoreOptions extends CallOptions {
   readonly replace?: boolean
 }
 
+/** A part of a backup's access data. */
+export interface AccessScope {
+  /** The namespaces whose API keys, owners, rights and limits it has. */
+  readonly namespaces: readonly string[]
+  /** Whether it has the signing keys, which are valid for the whole cluster. */
+  readonly signingKeys: boolean
+}
+
 export interface Restored {
   /** The restored namespaces. */
   readonly namespaces: readonly string[]
@@ -28,6 +36,10 @@ export interface Restored {
    * place. They are kept when a cluster restores its own backup, so that revoked credentials stay revoked.
    */
   readonly access: 'taken' | 'kept'
+  /** The access data that was imported from another cluster. */
+  readonly imported: AccessScope
+  /** The other cluster's access data that was not imported, because this cluster or those namespaces are in use. */
+  readonly leftOut: AccessScope
   /** When the backup was made, in milliseconds since the epoch. */
   readonly timeMs: number
   /** Index of a log entry before the restore began. Point-in-time recovery can return to this index. */

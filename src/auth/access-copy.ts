@@ -4,11 +4,15 @@
  * A restore must not bring back revoked access. If an API key is in a cluster's own backup but no longer in the
  * cluster, it has expired or been revoked. So a cluster never imports access data from its own backups, and imports
  * another cluster's access data only once.
+ *
+ * Nor must a restore open what a cluster already has to another cluster's users. So access data is imported only for
+ * namespaces that are not in use, and cluster-wide access data only if none is.
  */
 
 import { detailsOf } from '../base/index.ts'
 import type { CallLimits } from '../cluster/index.ts'
 import type { SqlParameter } from '../sql/index.ts'
+import { CONFIGURED_KEY_NAME } from './keys/key-ring.ts'
 import {
   AUDIT_SCHEMA,
   FROM_GENERATION,
@@ -37,6 +41,26 @@ const NOBODY_HAS_LOGGED_IN =
 const ORIGINS_SCHEMA = `CREATE TABLE IF NOT EXISTS origins (
   cluster TEXT, for_namespace TEXT, taken INTEGER NOT NULL, PRIMARY KEY (cluster, for_namespace)
 ) STRICT, WITHOUT ROWID`
+
+/** Records the namespaces that were in use when another cluster's backup replaced their data. */
+const USED_SCHEMA: SystemStatement = {
+  sql: 'CREATE TABLE IF NOT EXISTS used_namespaces (namespace TEXT PRIMARY KEY) STRICT, WITHOUT ROWID',
+  named: {},
+}
+
+/**
+ * The rows that show that a cluster is in use. Those without a namespace show it only for the cluster as a whole.
+ * Configured keys and empty grants do not count, because a gateway stores them when it starts.
+ */
+const SIGNS_OF_USE = [
+  { table: 'keys', columns: 'namespace, id', where: `revoked IS NULL AND name <> '${CONFIGURED_KEY_NAME}'` },
+  { table: 'owners', columns: 'namespace, owner, claimed' },
+  { table: 'grants', columns: 'namespace, grantee, granted', where: "granted <> ''" },
+  { table: 'refresh_tokens', columns: 'namespace' },
+  { table: 'used_namespaces', columns: 'namespace' },
+  { table: 'wallet_keys', columns: 'wallet, key_number' },
+  { table: 'secrets', columns: 'secret_name', where: `secret_name = '${GENERATION}'` },
+]
 
 interface Table {
   readonly columns: readonly string[]
@@ -136,6 +160,28 @@ export class AccessCopy {
     return (namespace = EVERYTHING) => !scopes.has(EVERYTHING) && !scopes.has(namespace)
   }
 
+  /**
+   * The namespaces that have credentials or sign-ins of their own, and '' if only the cluster as a whole has. Rows that
+   * are also in `backup` do not count, because an interrupted restore may have imported them. This node must have caught
+   * up with the log first.
+   */
+  async inUse(backup: readonly AccessRow[]): Promise<readonly string[]> {
+    const used = new Set<string>()
+    for (const { table, columns, where = 'true' } of SIGNS_OF_USE) {
+      const textOf = (row: SystemRow): string => JSON.stringify(columns.split(', ').map((name) => row[name]))
+      const theirs = new Set(backup.flatMap((one) => (one.table === table ? [textOf(one.row)] : [])))
+      for (const row of await this.#rows(`SELECT DISTINCT ${columns} FROM ${table} WHERE ${where}`))
+        if (!theirs.has(textOf(row))) used.add(String(row.namespace ?? EVERYTHING))
+    }
+    return [...used]
+  }
+
+  /** Records that namespaces are in use. Otherwise, one that an interrupted restore has emptied would seem new. */
+  async noteInUse(namespaces: readonly string[], limits: CallLimits): Promise<void> {
+    const sql = 'INSERT OR IGNORE INTO used_namespaces SELECT value FROM json_each(:names)'
+    await this.#system.write([USED_SCHEMA, { sql, named: { names: JSON.stringify(namespaces) } }], limits)
+  }
+
   /** Inserts the missing rows. Can be retried until {@link taken} is called. */
   async add(rows: readonly AccessRow[], limits: CallLimits): Promise<void> {
     const schemas = rows.some(({ table }) => table === 'limits')
@@ -149,11 +195,11 @@ export class AccessCopy {
 
   /**
    * Records that the import from this cluster is complete. Later restores do not repeat it, because an API key that is
-   * missing by then has expired or been revoked.
+   * missing by then has expired or been revoked. `namespaces` is undefined if the import covered the whole cluster.
    */
-  async taken({ id }: Origin, namespace: string | undefined, limits: CallLimits): Promise<void> {
-    const sql = `INSERT INTO origins (cluster, for_namespace, taken) VALUES (:id, :scope, ${NOW}) ON CONFLICT DO NOTHING`
-    const named = { id, scope: namespace ?? EVERYTHING }
+  async taken({ id }: Origin, namespaces: readonly string[] | undefined, limits: CallLimits): Promise<void> {
+    const sql = `INSERT OR IGNORE INTO origins (cluster, for_namespace, taken) SELECT :id, value, ${NOW} FROM json_each(:scopes)`
+    const named = { id, scopes: JSON.stringify(namespaces ?? [EVERYTHING]) }
     const schema = { sql: ORIGINS_SCHEMA, named: {} }
     await this.#system.write([schema, { sql, named }], limits)
   }
@@ -172,6 +218,7 @@ export const ALL_SCHEMAS: readonly SystemStatement[] = [
   ...SCHEMA,
   ...LOGIN_SCHEMA,
   APPS_SCHEMA,
+  USED_SCHEMA,
   { sql: AUDIT_SCHEMA, named: {} },
 ]
 

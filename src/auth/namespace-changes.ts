@@ -42,7 +42,9 @@ const DELETE = [
       UNION SELECT wallet FROM refresh_tokens WHERE namespace = :namespace
       UNION SELECT wallet FROM wallet_keys WHERE namespace = :namespace
     ) WHERE true ON CONFLICT DO UPDATE SET key_number = key_number + 1 RETURNING *`,
-  ...[...EMPTIED, 'deeds'].map((table) => `DELETE FROM ${table} WHERE namespace = :namespace`),
+  ...[...EMPTIED, 'deeds', 'used_namespaces'].map(
+    (table) => `DELETE FROM ${table} WHERE namespace = :namespace`,
+  ),
   RESERVE,
   'INSERT INTO tombstones VALUES (:namespace)',
 ]

@@ -1,9 +1,15 @@
 /** Backups of a whole cluster, and what comes back. The same with processes: test/operations/all-nodes-lost.test.ts. */
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { AccessCopy } from '../../src/auth/access-copy.ts'
+import { CONFIGURED_KEY_NAME } from '../../src/auth/index.ts'
+import { createNode, MemoryDataDir } from '../../src/index.ts'
 import { RepairingKvMachine } from '../../src/kv/machine/repair.ts'
 import { KvService } from '../../src/services/index.ts'
 import { startCluster } from '../../src/testing/index.ts'
+import { debrosWith } from '../unit/cli/fake-io.ts'
+import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
 
 const bytes = (text: string): Uint8Array => Buffer.from(text)
 
@@ -202,6 +208,77 @@ test('cluster backup - keys that another cluster took over stay ended there, too
   await next.identity.revoke(id, { namespace: 'shop' })
   expect((await next.cluster.restore(once(file))).access).toBe('kept')
   expect(await knows()).toBe(false)
+})
+
+const PHOTOS = { namespace: 'photos' }
+const SHOP = { namespace: 'shop' }
+const INVALID = { code: 'AUTH_INVALID' }
+const startNode = () => createNode({ dataDir: new MemoryDataDir(), http: { port: 0 } })
+const authenticate = (node, credential) => node.identity.authenticate(credential, '127.0.0.1')
+
+/** A backup of a cluster that has data in `photos`, with a key for that namespace and a token for `shop`. */
+async function foreignBackup() {
+  await using dev = await startNode()
+  await dev.storage.put(bytes('a'), bytes('dev'), PHOTOS)
+  const issue = async (at) => ({ kind: 'key', text: (await dev.identity.issue({}, at)).text })
+  const key = await issue(PHOTOS)
+  const { text } = await dev.login.issueToken({ principal: await authenticate(dev, await issue(SHOP)) })
+  return { file: await backupOf(dev), key, token: { kind: 'token', text } }
+}
+
+test("cluster backup - a cluster in use takes no other cluster's credentials for what it has", async () => {
+  const { file, key, token } = await foreignBackup()
+  const uses = [
+    (node, at) => node.database.execute(['CREATE TABLE t (v)'], at),
+    (node, at) => node.storage.put(bytes('a'), bytes('prod'), at),
+    (node, at) => node.pubsub.keep('news', { count: 1 }, at),
+    (node, at) => node.identity.issue({}, at),
+    (node, at) => node.login.grant('anonymous', ['rows'], at),
+  ]
+  for (const use of uses) {
+    await using prod = await startNode()
+    await use(prod, PHOTOS)
+    expect(await prod.cluster.restore(once(file), { replace: true })).toMatchObject({
+      imported: { namespaces: ['shop'], signingKeys: false },
+      leftOut: { namespaces: ['photos'], signingKeys: true },
+    })
+    for (const credential of [key, token])
+      await expect(authenticate(prod, credential)).rejects.toMatchObject(INVALID)
+  }
+
+  await using prod = await startNode()
+  await uses[0]!(prod, SHOP)
+  const path = join(temporaryDirectory(), 'dev.tar')
+  await writeFile(path, file)
+  const { out } = await debrosWith('', ['restore', path, '--api', prod.apiUrl])
+  expect(out).toMatch(/rights of photos were restored.*\nLeft out: .* of shop, .*\nLeft out: .* signing keys/)
+  await authenticate(prod, key)
+  await expect(authenticate(prod, token)).rejects.toMatchObject(INVALID)
+})
+
+test('cluster backup - an interrupted restore does not change whether a cluster is in use', async () => {
+  const { file, key, token } = await foreignBackup()
+  const interrupted = { code: 'RESTORE_INTERRUPTED' }
+  await using fresh = await startNode()
+  await fresh.login.tokenKeys()
+  await fresh.identity.register(
+    { id: 'ak_listedlisted', hash: new Uint8Array(32) },
+    { name: CONFIGURED_KEY_NAME },
+    PHOTOS,
+  )
+  using _taken = vi.spyOn(AccessCopy.prototype, 'taken').mockRejectedValueOnce(new Error('no leader'))
+  await expect(fresh.cluster.restore(once(file))).rejects.toMatchObject(interrupted)
+  expect((await fresh.cluster.restore(once(file))).leftOut).toEqual({ namespaces: [], signingKeys: false })
+  for (const credential of [key, token]) await authenticate(fresh, credential)
+
+  // This restore stops when it has emptied the only namespace.
+  await using prod = await startNode()
+  await prod.database.execute(['CREATE TABLE t (v)'], PHOTOS)
+  using _batch = vi.spyOn(KvService.prototype, 'batch').mockRejectedValueOnce(new Error('no leader'))
+  await expect(prod.cluster.restore(once(file), { replace: true })).rejects.toMatchObject(interrupted)
+  await prod.cluster.restore(once(file))
+  for (const credential of [key, token])
+    await expect(authenticate(prod, credential)).rejects.toMatchObject(INVALID)
 })
 
 test('cluster backup - has everything as of one log entry, while clients write', { tags: 'ci' }, async () => {

@@ -58,6 +58,22 @@ export const BACKUPS: readonly Bug[] = [
         caughtBy: [unit(CLUSTER_TESTS, REVOKED_TEST)],
       },
       {
+        what: "a cluster in use takes another cluster's credentials",
+        edits: [
+          edit(
+            'src/backup/full/restoration.ts',
+            'return name === undefined ? used.size > 0 : used.has(name)',
+            'return false',
+          ),
+        ],
+        caughtBy: [
+          unit(
+            CLUSTER_TESTS,
+            "cluster backup - a cluster in use takes no other cluster's credentials for what it has",
+          ),
+        ],
+      },
+      {
         what: 'keys that were added since stay',
         edits: [
           edit(

@@ -18,10 +18,12 @@ import {
   errorMessage,
   formatDuration,
   hasErrorCode,
+  isNamespace,
   type Logger,
   paced,
 } from '../../base/index.ts'
 import { type Consensus, type FeatureLevel, limitsOf, type Router } from '../../cluster/index.ts'
+import type { KvMachine } from '../../kv/index.ts'
 import { BACKUP_IDLE_MS, checkKnown, LentChunks, type Stores } from '../../services/index.ts'
 import type { SqlMachine } from '../../sql/index.ts'
 import { BACKUP_VERSION, openBackup, openLayers, writeBackup } from '../format/index.ts'
@@ -47,7 +49,7 @@ interface ClusterBackupsComponents extends CaptureComponents, RestorationCompone
   readonly router: Pick<Router, 'attempt'>
   readonly featureLevel: Pick<FeatureLevel, 'untilServed' | 'require'>
   readonly sql: Pick<SqlMachine, 'stats' | 'query' | 'snapshotDatabase'>
-  readonly kv: CaptureComponents['kv'] & Stores['kv']
+  readonly kv: CaptureComponents['kv'] & Stores['kv'] & Pick<KvMachine, 'sizes'>
   readonly database: Pick<DatabaseService, 'load' | 'examine'>
   readonly access: AccessCopy
   readonly logger: Logger
@@ -156,7 +158,11 @@ export class ClusterBackups {
     if (!replace) await this.#checkEmpty(plan)
     signal?.throwIfAborted()
     const startedMs = performance.now()
-    const restoration = new Restoration(this.#components, { plan, signal })
+    const restoration = new Restoration(this.#components, {
+      plan,
+      signal,
+      listFilled: () => this.#listFilled(),
+    })
     const from = { cluster: about.cluster.id, made: new Date(about.timeMs).toISOString() }
     try {
       await restoration.run(await open(), namespace)
@@ -170,31 +176,48 @@ export class ClusterBackups {
       )
       throw interrupted(done, error)
     }
-    const { keys, messages, access } = restoration
+    const { keys, messages, access, imported, leftOut } = restoration
     const namespaces = [...plan.namespaces.keys()].sort()
     const took = formatDuration(Math.round(performance.now() - startedMs))
     logger.info({ ...from, namespaces: namespaces.length, keys, messages, access, took }, 'restored a backup')
-    if (access === 'taken' && plan.access.some(({ table }) => table === 'secrets'))
+    if (leftOut.signingKeys || leftOut.namespaces.length > 0)
+      logger.info(
+        { ...from, namespaces: leftOut.namespaces.length, signingKeys: leftOut.signingKeys },
+        "left out another cluster's access data, because this cluster is in use",
+      )
+    if (imported.signingKeys)
       logger.warn(
         from,
         'if the signing keys were replaced after this backup, run "debros key rotate-signing" again',
       )
-    return { namespaces, keys, messages, access, timeMs: about.timeMs, beforeIndex }
+    return { namespaces, keys, messages, access, imported, leftOut, timeMs: about.timeMs, beforeIndex }
   }
 
   async #checkEmpty({ namespaces }: RestorePlan): Promise<void> {
+    const filled = await this.#filledAmong(namespaces.keys())
+    if (filled.length === 0) return
+    const message = `${describe(filled)} here, which would be replaced. Nothing was changed`
+    throw new DebrosError('RESTORE_REFUSED', message)
+  }
+
+  async #listFilled(): Promise<readonly string[]> {
+    const { sql, kv } = this.#components
+    const databases = (await sql.stats()).namespaces.map(({ name }) => name)
+    const names = [...databases, ...(await kv.sizes(false)).keys()]
+    return await this.#filledAmong(new Set(names.filter(isNamespace)))
+  }
+
+  async #filledAmong(namespaces: Iterable<string>): Promise<readonly string[]> {
     const { sql, storage, kept } = this.#components
     const filled: string[] = []
-    for (const namespace of namespaces.keys()) {
+    for (const namespace of namespaces) {
       const isFilled =
         kept.pages.topics(namespace).length > 0 ||
         (await storage.list({ namespace, keysOnly: true, limit: 1 })).entries.length > 0 ||
         (await hasTables(sql, namespace))
       if (isFilled) filled.push(namespace)
     }
-    if (filled.length === 0) return
-    const message = `${describe(filled)} here, which would be replaced. Nothing was changed`
-    throw new DebrosError('RESTORE_REFUSED', message)
+    return filled
   }
 }
 

@@ -29,6 +29,9 @@ import { loadFile } from './load-file.ts'
 import type { PitrOptions } from './restore-archive.ts'
 import { atOption, parseIndex, REVIVES } from './restore-point.ts'
 
+/** The most namespaces to name, because each wallet may have one. */
+const NAMES_MAX = 20
+
 const RESTORE_HELP = `
 A cluster backup replaces the namespaces it contains and leaves the others unchanged. A SQLite file replaces one
 database. A SQL dump runs against the existing tables; --replace drops them first. Any restore revives the ended
@@ -111,8 +114,12 @@ export function addRestoreCommand({ program, io, finish }: CommandContext): void
       if (file === undefined) {
         // Imported lazily, because it pulls in all of a node's modules.
         const { restoreFromArchive } = await import('./restore-archive.ts')
-        const restoreFile = async (path: string, { replace }: { readonly replace: boolean }) =>
-          Number((await sendBackup(call, path, { replace }, io)).beforeIndex)
+        const restoreFile = async (path: string, { replace }: { readonly replace: boolean }) => {
+          const restored = await sendBackup(call, path, { replace }, io)
+          // Only an off-site archive can be another cluster's, and --as copies no access data.
+          if (from !== undefined && as === undefined) io.out(describeAccess(restored, 'the restore point'))
+          return Number(restored.beforeIndex)
+        }
         const isWhole = from !== undefined && as === undefined
         // Without --yes, the question names the namespace.
         const chosen = isWhole ? options : forOne(as === undefined && options.yes)
@@ -147,13 +154,36 @@ async function restoreAll(call: BackupCall, file: string, options: RestoreOption
   const names = asArray(restored.namespaces).map(String)
   const made = new Date(about.timeMs).toISOString().replace('T', ' ').slice(0, 16)
   const what = names.length === 1 ? `the namespace ${names[0]}` : `${names.length} namespaces`
-  const access =
-    restored.access === 'taken'
-      ? `API keys and rights were restored as of ${made} UTC. Repeat any later revocations ("${suggestedCommand('key list')}"). If you replaced the signing keys since, a new cluster has the old ones: run "${suggestedCommand('key rotate-signing')}".\n${SAVE_NEW_SECRET}`
-      : 'API keys and rights in this cluster are unchanged: revocations still apply.'
-  io.out(`Restored ${file}: ${what}\n${access}`)
+  io.out(`Restored ${file}: ${what}\n${describeAccess(restored, `${made} UTC`)}`)
+  if (restored.access === 'taken') io.out(SAVE_NEW_SECRET)
   // Only a backup of the whole cluster has deployments.
   if ((about.namespace ?? options.namespace) === undefined) io.out(adviseOnActivation())
+}
+
+/** Says which of the backup's access data a restore imported, and which it left out. */
+function describeAccess(restored: Readonly<Record<string, unknown>>, when: string): string {
+  // Nodes of 0.5.0 report neither part, and import everything or nothing.
+  const { imported = { signingKeys: restored.access === 'taken' }, leftOut = {} } = restored
+  const [taken, left] = [asObject(imported), asObject(leftOut)]
+  const [takenFor, leftFor] = [namesIn(taken), namesIn(left)]
+  const lines = [
+    restored.access === 'taken'
+      ? `API keys and rights${takenFor && ` of ${takenFor}`} were restored as of ${when}. Repeat any later revocations ("${suggestedCommand('key list')}").`
+      : 'API keys and rights in this cluster are unchanged: revocations still apply.',
+    taken.signingKeys &&
+      `The signing keys were restored too. If you replaced them since, run "${suggestedCommand('key rotate-signing')}" again.`,
+    leftFor &&
+      `Left out: the other cluster's API keys, owners, rights and limits of ${leftFor}, already in use here. To give access, use "${suggestedCommand('key issue')}".`,
+    left.signingKeys &&
+      "Left out: the other cluster's signing keys, because this cluster is in use. Its access tokens and its wallets' API keys do not work here.",
+  ]
+  return lines.filter(Boolean).join('\n')
+}
+
+function namesIn({ namespaces }: Readonly<Record<string, unknown>>): string {
+  const names = asArray(namespaces)
+  const more = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more` : ''
+  return names.slice(0, NAMES_MAX).join(', ') + more
 }
 
 async function opened(file: string, keyFile: string | undefined) {

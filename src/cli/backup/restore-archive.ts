@@ -86,9 +86,6 @@ async function restoreAll({ call, options, io, restoreFile }: Restoring, replaye
   await restoreFile(replayed.file, { replace: options.replace ?? false })
   const names = namespaces.map(({ name }) => name).join(', ')
   io.out(`Restored all namespaces as of ${describe(replayed)}: ${names || 'none existed'}`)
-  io.out(
-    `Repeat any later revocations ("${suggestedCommand('key list')}"). If you replaced the signing keys since, a new cluster has the old ones: run "${suggestedCommand('key rotate-signing')}".`,
-  )
   io.out(SAVE_NEW_SECRET)
   io.out(adviseOnActivation())
 }

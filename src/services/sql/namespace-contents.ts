@@ -72,10 +72,14 @@ export async function leftOutOf(
 
 /**
  * Whether the system database has access-control tables. `limits` does not count, because an upgrade creates it even in
- * a cluster without API keys.
+ * a cluster without API keys. The same goes for `used_namespaces`, which a restore creates.
  */
 async function hasAccessTables(sql: Stores['sql']): Promise<boolean> {
-  const statement = { sql: `SELECT 1 FROM sqlite_schema WHERE name != 'limits'`, positional: [], named: {} }
+  const statement = {
+    sql: `SELECT 1 FROM sqlite_schema WHERE name NOT IN ('limits', 'used_namespaces')`,
+    positional: [],
+    named: {},
+  }
   const [result] = await sql.query(SYSTEM_NAMESPACE, [statement]).catch(() => [])
   return result?.kind !== 'rows' || result.values.length > 0
 }
