@@ -29,7 +29,7 @@ test.each(['default', 'shop'])(
     expect([rejected.status, rejected.json.code]).toEqual([403, 'NOT_AUTHORIZED'])
     expect([...(await node.login.grants({ namespace }))]).toEqual([])
 
-    const command = /debros (grant .*)/.exec(rejected.json.error)[1].split(' ')
+    const command = /"debros (grant [^"]*)"/.exec(rejected.json.error)[1].split(' ')
     expect(await debros([...command, '--peers', node.multiaddrs[0]])).toMatchObject({ code: 0 })
     expect((await signIn(node, namespace, wallet)).json.api_key).toBeTruthy()
     expect((await signIn(node, namespace)).json.code).toBe('NOT_AUTHORIZED')

@@ -115,9 +115,9 @@ function addOffered(context: CommandContext, storage: Command, kind: string, off
   }
   const run = async (call: CommandCall<WriteOptions>, key: string, given?: string) => {
     const { client, options, json, io, streams } = call
-    const value = takesValue ? await readValue(given, options.file, streams.input) : undefined
+    const value = takesValue && { value: await readValue(given, options.file, streams.input) }
     const fields = Object.fromEntries(Object.keys(numbers).map((name) => [name, Reflect.get(options, name)]))
-    const operation = { kind, key: Buffer.from(key), value, ttlMs: options.ttl, ...fields } as KvOperation
+    const operation = { kind, key: Buffer.from(key), ...value, ttlMs: options.ttl, ...fields } as KvOperation
     const result = await client.storage().batch([operation], options)
     const counted = result.swapped ? result.counts?.[0] : undefined
     io.out(json ? JSON.stringify({ key, [count]: counted }) : String(counted))
