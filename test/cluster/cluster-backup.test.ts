@@ -256,6 +256,15 @@ test("cluster backup - a cluster in use takes no other cluster's credentials for
   await expect(authenticate(prod, token)).rejects.toMatchObject(INVALID)
 })
 
+test("cluster backup - brings a signing key that is as old as the new cluster's own", async () => {
+  using _clock = vi.spyOn(Date, 'now').mockReturnValue(Date.now())
+  const { file, token } = await foreignBackup()
+  await using fresh = await startNode()
+  await fresh.login.tokenKeys()
+  await fresh.cluster.restore(once(file))
+  expect(await authenticate(fresh, token)).toMatchObject(SHOP)
+})
+
 test('cluster backup - an interrupted restore does not change whether a cluster is in use', async () => {
   const { file, key, token } = await foreignBackup()
   const interrupted = { code: 'RESTORE_INTERRUPTED' }

@@ -8,7 +8,7 @@
  * After a leak, an operator replaces all secrets without an overlap, which begins a new generation. A principal carries
  * the generation that verified its credential, so that open connections end too, and a stale cache admits nobody.
  */
-import { randomBytes } from 'node:crypto'
+import { randomBytes, randomInt } from 'node:crypto'
 import type { CryptoKey, JWK } from 'jose'
 import type { TokenKey } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
@@ -23,6 +23,8 @@ import { addSigningKey, keepSecret, READ_SECRETS, replaceSecrets } from './login
 
 const ROOT = 'root'
 const KEY_PREFIX = 'gw-'
+/** Tokens allow twelve digits in a key's id. */
+const KEY_NUMBER_MAX = 10 ** 12 - 1
 const ALGORITHM = 'RS256'
 /**
  * How long secrets are cached. Caching is safe, because secrets change less often than this, and a cache miss triggers
@@ -157,9 +159,8 @@ export class Secrets {
     const { exportJWK, generateKeyPair } = await import('jose')
     const { privateKey } = await generateKeyPair(ALGORITHM, { modulusLength: 2_048, extractable: true })
     const value = JSON.stringify(await exportJWK(privateKey))
-    // Verifiers cache keys by id, so an id is not used again, even within a second.
-    const unused = (await this.#read()).signingKeys.map(({ id }) => Number(id.slice(KEY_PREFIX.length)) + 1)
-    return { name: KEY_PREFIX + Math.max(Math.floor(Date.now() / 1_000), ...unused), value }
+    // Verifiers cache keys by id, and a restore merges two clusters' keys by id, so no cluster may repeat one.
+    return { name: KEY_PREFIX + randomInt(KEY_NUMBER_MAX), value }
   }
 
   async #read(): Promise<Content> {
