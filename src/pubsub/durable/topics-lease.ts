@@ -184,7 +184,7 @@ export class TopicsLease {
   async announce(namespace: string, options: CallOptions, mark: (stream: string) => Promise<unknown>) {
     const { streams } = this.#components.kv
     if (streams.has({ namespace, name: KNOWN })) return
-    // Versions up to 0.5.0 have kept topics without these streams.
+    // Stored topics can be older than these streams, and every member already knows of them.
     if (!streams.hasAny(namespace, streamName(''))) {
       if (!streams.has({ namespace, name: ANNOUNCED })) {
         // The stream costs the namespace its publishing without a quorum, so do not write it while a member is down.
