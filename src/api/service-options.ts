@@ -107,5 +107,5 @@ export const NAMESPACE_OPTIONS = {
   show: [_, CALL_OPTIONS],
   limit: [_, _, WRITE_OPTIONS],
   delete: [_, CALL_OPTIONS],
-  erase: [_, CALL_OPTIONS],
+  erase: [_, known(`${CALL} empty`)],
 } as const satisfies OptionsTable<NamespaceService>

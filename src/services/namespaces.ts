@@ -13,6 +13,7 @@ import {
   ANY_NAMESPACE,
   type CallOptions,
   type Erased,
+  type EraseOptions,
   LIMIT_NAMES,
   LIMITS,
   type LimitChanges,
@@ -155,14 +156,15 @@ export class Namespaces {
     )
   }
 
-  /**
-   * Erases a namespace's data. It is not an error if the namespace does not exist, because a namespace disappears as
-   * soon as its last key is deleted.
-   */
-  async erase(name: string, options: CallOptions = {}): Promise<Erased> {
+  async erase(name: string, { empty, ...options }: EraseOptions = {}): Promise<Erased> {
     checkPermission(this.#components.authorizer, { principal: principalIn(options) }, 'all')
     checkNamespace(name)
     await this.#catchUp(options)
+    // A namespace disappears with its last key, and then looks like a typo, which would cost all restore points.
+    if (empty !== true && !this.#names(await this.#components.quotas.storedBytes()).has(name)) {
+      const remedy = 'Check the name. If all its keys were deleted, pass --empty, or { empty: true }'
+      throw new DebrosError('NAMESPACE_NOT_FOUND', `no such namespace: ${name}. ${remedy}`)
+    }
     const what = 'erasing, whose VACUUM must keep rowids,'
     await this.#components.featureLevel.require(KEPT_ROWIDS_LEVEL, limitsOf(options), what)
     return await this.#components.erase(name, options)

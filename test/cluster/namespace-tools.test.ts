@@ -176,16 +176,17 @@ test('namespace erase - needs confirmation, and says that restore points are gon
   })
 })
 
-test('namespace erase - works after the last key of a namespace was deleted', async () => {
+test('namespace erase - stops at a name that may be a typo, unless it is said to be empty', async () => {
   await using patient = await startCluster({ nodes: 2, timing: PATIENT_CATCH_UP })
   const { multiaddrs } = patient.nodes[1 - (await patient.leader())].node
   const debros = (line: string) => debrosWith('', line.split(' '), { BOOTSTRAP_PEERS: multiaddrs[0] })
   await debros('storage put --namespace emptied key value')
   await debros('storage delete --namespace emptied key')
   expect(await debros('namespace erase emptied --yes')).toMatchObject({
-    code: 0,
-    error: expect.stringContaining('emptied is empty'),
+    code: 1,
+    error: expect.stringMatching(/no such namespace: emptied.* --empty/),
   })
+  expect(await debros('namespace erase emptied --yes --empty')).toMatchObject({ code: 0 })
 })
 
 test('calls of the client library are counted for the console', async () => {

@@ -47,6 +47,6 @@ test('a write that has failed is not called applied, if its response is erased o
   ]
   const outcomes = () => Promise.all(writes.map((write) => write().catch(({ outcome }) => outcome)))
   await outcomes()
-  await node.namespaces.erase('other')
+  await node.namespaces.erase('other', { empty: true })
   expect(await outcomes()).toEqual(['not-applied', 'unknown', 'not-applied'])
 })

@@ -145,6 +145,11 @@ export interface NamespaceInfo {
 /** The default timeout for `erase`, which rewrites files on every member. */
 export const ERASE_TIMEOUT_MS = 10 * 60_000
 
+export interface EraseOptions extends CallOptions {
+  /** Erases a namespace of which nothing is left, as after the deletion of its last key. */
+  readonly empty?: boolean
+}
+
 /** The result of an erasure. */
 export interface Erased {
   /** Backups and archives that may still contain the erased data, each with the reason. */
@@ -164,6 +169,9 @@ export interface NamespaceService {
   limit(name: string, changes: LimitChanges, options?: CallOptions & RequestOptions): Promise<NamespaceLimits>
   /** Deletes the namespace with its data, API keys and grants, and leaves a tombstone. Idempotent. */
   delete(name: string, options?: CallOptions): Promise<void>
-  /** Irreversibly removes the namespace's deleted data from pages, log and archive. Only for operators. */
-  erase(name: string, options?: CallOptions): Promise<Erased>
+  /**
+   * Irreversibly removes the namespace's deleted data from pages, log and archive. Only for operators. Rejects with
+   * `NAMESPACE_NOT_FOUND`, unless `empty` is set.
+   */
+  erase(name: string, options?: EraseOptions): Promise<Erased>
 }

@@ -53,6 +53,7 @@ export function addNamespaceCommand(context: CommandContext): void {
   for (const name of LIMIT_NAMES) limiting.addOption(limitOption(name))
   add('delete <name>', DELETES, remove).option('--yes', 'skip the confirmation')
   const erasing = add('erase <name>', ERASES, erase).option('--yes', 'skip the confirmation')
+  erasing.option('--empty', 'erase a namespace that has disappeared with its last key')
   erasing.options.find(({ long }) => long === '--timeout')?.default(ERASE_TIMEOUT_MS, '10m')
   erasing.setOptionValueWithSource('timeout', ERASE_TIMEOUT_MS, 'default')
 }
@@ -83,8 +84,8 @@ async function limit({ client, options, json, io }: Call, name: string): Promise
 }
 
 /**
- * Prints a note if the namespace is unknown, because the name may be a typo. It is not an error: setting limits on an
- * empty namespace, or erasing one, is allowed.
+ * Prints a note if the namespace is unknown, because the name may be a typo. It is not an error: limits can be set
+ * before the first write.
  */
 async function noteIfUnknown({ client, io }: Pick<Call, 'client' | 'io'>, name: string): Promise<void> {
   try {
@@ -105,9 +106,10 @@ async function remove({ client, options, json, io }: Call, name: string): Promis
 }
 
 async function erase({ client, options, json, io }: Call, name: string): Promise<number> {
-  await noteIfUnknown({ client, io }, name)
   if (options.yes !== true) await confirm(io, ERASES, { name })
-  const erased = await client.namespaces().erase(name, { timeoutMs: client.config().timeoutMs })
+  const erased = await client
+    .namespaces()
+    .erase(name, { timeoutMs: client.config().timeoutMs, empty: options.empty === true })
   const rows = erased.remaining.map(({ location, reason }) => [visible(location), visible(reason)])
   const done = `Erased what was deleted in ${name}, and dropped the earlier restore points of all namespaces`
   const table = formatTable(['MAY STILL CONTAIN THE DATA', 'WHY'], rows)

@@ -8,8 +8,8 @@ export class RemoteNamespaces extends RemoteService implements NamespaceService 
   limit: NamespaceService['limit'] = (name, changes, options) =>
     this.#call('changeKeyed', ['limit', name, changes], options)
   delete: NamespaceService['delete'] = (name, options) => this.#call('change', ['delete', name], options)
-  erase: NamespaceService['erase'] = (name, options) =>
-    this.#call('change', ['erase', name], { timeoutMs: ERASE_TIMEOUT_MS, ...options })
+  erase: NamespaceService['erase'] = (name, { empty, ...options } = {}) =>
+    this.#call('change', ['erase', name, { empty }], { timeoutMs: ERASE_TIMEOUT_MS, ...options })
 
   async #call<Result>(
     kind: 'ask' | 'change' | 'changeKeyed',

@@ -68,8 +68,8 @@ const NO_FINDINGS = {
 }
 
 /**
- * The schema of a `NamespaceService` call: method, namespace name, and changes to the namespace's limits. The service
- * itself validates the changes.
+ * The schema of a `NamespaceService` call: method, namespace name, and changes to its limits or the options of `erase`.
+ * The service itself validates the changes.
  */
 const NAMESPACE_CALL = z.tuple([
   z.enum(['list', 'show', 'limit', 'delete', 'erase']),
@@ -126,6 +126,8 @@ const CLUSTER_METHODS: ClientMethods = {
     const respond = (result: unknown): Uint8Array => Buffer.from(JSON.stringify({ result }))
     if (method === 'list') return respond(await namespaces.list(options))
     if (method === 'limit') return respond(await namespaces.limit(name, changes, options))
+    if (method === 'erase')
+      return respond(await namespaces.erase(name, { ...options, empty: changes.empty === true }))
     return respond(await namespaces[method](name, options))
   },
   'cluster/connect': async ({ services }, bytes, call) => {
