@@ -456,7 +456,12 @@ function createCluster(
       isConnected: (peerId) => network.host.connection(peerId) !== undefined,
       logger,
     },
-    { selfId, priority: init.leaderPriority, settings },
+    {
+      selfId,
+      priority: init.leaderPriority,
+      uploadsArchive: archiveCopy !== undefined && init.archiveKeepMs > 0,
+      settings,
+    },
   )
   const onSteppedDown = (to: string | undefined): void => void leaderPriority.steppedDown(to)
   const changes = new ClusterChanges(core, { selfId, servedBy, onSteppedDown })

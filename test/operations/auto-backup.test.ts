@@ -98,6 +98,26 @@ test('automatic backup - a follower makes it if the leader lacks the settings', 
   expect((await leader.cluster.nodes()).find((one) => one.leader).id).toBe(leader.id)
 })
 
+test('automatic backup - leadership moves to the voter that uploads the off-site archive', {
+  timeout: TIMEOUT_MS,
+}, async () => {
+  const directory = await mkdtemp(join(tmpdir(), 'debros-backups-'))
+  onTestFinished(() => rm(directory, { recursive: true }))
+  await using cluster = await startCluster({ nodes: 1 })
+  const first = nodeAt(cluster, await cluster.leader())
+  await first.database.execute(['CREATE TABLE t (v)'])
+  const file = { directory, name: 'db', timestamp: false, compress: false, vacuum: false }
+  await using _second = await createNode({
+    dataDir: join(directory, 'data'),
+    joinAddresses: [first.raftAddress],
+    clusterSecret: cluster.secret,
+    autoBackup: { ...file, intervalMs: 60_000, full: true, archive: true },
+  })
+  await vi.waitFor(async () => {
+    expect((await readdir(join(directory, 'db.archive'))).join()).toMatch(/catalog/i)
+  }, WAIT)
+})
+
 test('automatic backup - without a key, "sqlite": false stops the start instead of writing plain data', async () => {
   const file = { directory: tmpdir(), name: 'db', timestamp: false, compress: false, vacuum: false }
   const autoBackup = { ...file, intervalMs: 60_000, full: true, sqlite: false }

@@ -4,7 +4,10 @@
  *
  * A healthy voter with a priority sends the leader an offer to lead, once per election timeout. The leader transfers
  * leadership only in response to an offer, and thus never to a node that is shutting down. A leader that is itself
- * shutting down cannot wait, so it uses recent offers. A cluster without priorities sends no offers.
+ * shutting down cannot wait, so it uses recent offers. Other voters send no offers.
+ *
+ * Only a leader uploads the off-site archive. So a voter that is set up for that makes offers too, and outranks every
+ * voter that is not.
  */
 import { errorMessage, type Logger } from '../../base/index.ts'
 import { BackgroundJob, pause } from '../../base/system/index.ts'
@@ -29,6 +32,8 @@ const BACKOFF_MS = 15_000
 const BACKOFF_MS_MAX = 600_000
 /** How long leader priorities are ignored after an operator has transferred leadership manually. */
 const MANUAL_MS = 300_000
+/** What uploading the off-site archive adds to a voter's rank: more than any priority in an offer. */
+const ARCHIVE_RANK = 2 ** 32
 
 export interface LeaderPriorityComponents {
   readonly consensus: Pick<
@@ -47,13 +52,15 @@ export interface LeaderPriorityComponents {
 interface LeaderPriorityInit {
   readonly selfId: string
   readonly priority: number
+  /** Whether this node uploads the off-site archive while it leads. */
+  readonly uploadsArchive: boolean
   readonly settings: Pick<RaftSettings, 'electionTimeoutMs'>
   /** Monotonic milliseconds. @default performance.now */
   readonly now?: () => number
 }
 
 interface Offer {
-  readonly priority: number
+  readonly rank: number
   readonly atMs: number
   /** The leader's term and commit index when the offer arrived. */
   readonly term: number
@@ -103,14 +110,14 @@ export class LeaderPriority extends BackgroundJob {
   }
 
   protected async run(): Promise<void> {
-    if (this.#init.priority === 0) return
+    if (rankOf(this.#init) === 0) return
     while (await pause(this.#init.settings.electionTimeoutMs, this.signal)) await this.offer()
   }
 
   /** Sends the leader one offer to take over leadership, if this node is fit to lead. */
   async offer(): Promise<void> {
     const { consensus, isReady, isDiverged, isConnected } = this.#components
-    const { selfId, priority } = this.#init
+    const { selfId, priority, uploadsArchive } = this.#init
     const { voters, members } = consensus.config
     if (!voters.includes(selfId) || !isReady() || this.#now() < this.#abstainsUntilMs) return
     // A diverged node must not lead: it would serve wrong data and spread it through snapshots.
@@ -120,7 +127,8 @@ export class LeaderPriority extends BackgroundJob {
       ({ id, peerId }) => voters.includes(id) && (id === selfId || isConnected(peerId)),
     )
     if (2 * reached.length <= voters.length) return
-    await this.#tellLeader(OFFER, LeadOffer.encode({ priority, appliedIndex: consensus.status.applied }))
+    const appliedIndex = consensus.status.applied
+    await this.#tellLeader(OFFER, LeadOffer.encode({ priority, uploadsArchive, appliedIndex }))
   }
 
   /**
@@ -132,15 +140,15 @@ export class LeaderPriority extends BackgroundJob {
     else await this.#tellLeader(KEEP, EMPTY)
   }
 
-  /** Maps each voter to its priority, for choosing a stopping leader's successor. Unhealthy voters get priority 0. */
+  /** Maps each voter to its rank, for choosing a stopping leader's successor. Unhealthy voters get rank 0. */
   successors(): ReadonlyMap<string, number> {
     const { consensus } = this.#components
     this.#expire(consensus.status.term, this.#now())
-    const priorities = new Map(consensus.config.voters.map((id) => [id, 0]))
-    for (const [id, { priority, steady }] of this.#offers) {
-      if (steady > 0 && consensus.hears(id)) priorities.set(id, priority)
+    const ranks = new Map(consensus.config.voters.map((id) => [id, 0]))
+    for (const [id, { rank, steady }] of this.#offers) {
+      if (steady > 0 && consensus.hears(id)) ranks.set(id, rank)
     }
-    return priorities
+    return ranks
   }
 
   async #tellLeader(method: string, request: Uint8Array): Promise<void> {
@@ -159,7 +167,7 @@ export class LeaderPriority extends BackgroundJob {
   }
 
   /** Records an offer, and returns whether to transfer leadership now. */
-  #accepts(id: string, { priority, appliedIndex }: LeadOffer): boolean {
+  #accepts(id: string, offer: LeadOffer): boolean {
     const { role, term, commit, config } = this.#components.consensus.status
     if (role !== 'leader' || !config.voters.includes(id)) return false
     const atMs = this.#now()
@@ -167,11 +175,11 @@ export class LeaderPriority extends BackgroundJob {
     const attempt = this.#attempts.get(id)
     if (attempt !== undefined && atMs < attempt.atMs + attempt.backoffMs) return false
     const last = this.#offers.get(id)
-    const steady = last !== undefined && appliedIndex >= last.commit ? last.steady + 1 : 0
-    this.#offers.set(id, { priority, atMs, term, commit, steady })
-    if (priority <= this.#init.priority || steady < STEADY_OFFERS) return false
-    if ([...this.#offers.values()].some((other) => other.priority > priority && other.steady > 0))
-      return false
+    const steady = last !== undefined && offer.appliedIndex >= last.commit ? last.steady + 1 : 0
+    const rank = rankOf(offer)
+    this.#offers.set(id, { rank, atMs, term, commit, steady })
+    if (rank <= rankOf(this.#init) || steady < STEADY_OFFERS) return false
+    if ([...this.#offers.values()].some((other) => other.rank > rank && other.steady > 0)) return false
     return this.#mayStepDown(atMs)
   }
 
@@ -198,10 +206,12 @@ export class LeaderPriority extends BackgroundJob {
     const last = this.#attempts.get(to)
     const backoffMs = last === undefined ? BACKOFF_MS : Math.min(2 * last.backoffMs, BACKOFF_MS_MAX)
     this.#attempts.set(to, { atMs: this.#now(), backoffMs })
+    const addsArchive = !this.#init.uploadsArchive && (this.#offers.get(to)?.rank ?? 0) >= ARCHIVE_RANK
     this.#offers.delete(to)
     this.#transferring = true
     try {
-      logger.info({ to }, `transferring leadership to node ${to}, which has a higher priority`)
+      const why = addsArchive ? 'uploads the off-site archive' : 'has a higher priority'
+      logger.info({ to }, `transferring leadership to node ${to}, which ${why}`)
       await consensus.transferLeadership(to, { timeoutMs: this.#offerMs })
     } catch (error) {
       logger.warn(
@@ -212,4 +222,8 @@ export class LeaderPriority extends BackgroundJob {
       this.#transferring = false
     }
   }
+}
+
+function rankOf({ priority, uploadsArchive }: Pick<LeadOffer, 'priority' | 'uploadsArchive'>): number {
+  return priority + (uploadsArchive ? ARCHIVE_RANK : 0)
 }

@@ -8,7 +8,7 @@ import {
 type Handler = (bytes: Uint8Array, context: object) => Promise<Uint8Array>
 
 /** Nodes a, b and c, of which a leads. Each second, ten entries are committed, and every node may make an offer. */
-function clusterOf(priorities: Record<'a' | 'b' | 'c', number>) {
+function clusterOf(priorities: Record<'a' | 'b' | 'c', number>, archivers = '') {
   const members = Object.keys(priorities).map((id) => ({ id, peerId: id }))
   const config = { members, voters: ['a', 'b', 'c'] }
   const state = { leader: 'a', term: 1, seconds: 0, failing: '', silent: '', catchUp: false }
@@ -54,6 +54,7 @@ function clusterOf(priorities: Record<'a' | 'b' | 'c', number>) {
     const job = new LeaderPriority(components as unknown as LeaderPriorityComponents, {
       selfId: id,
       priority: priorities[id],
+      uploadsArchive: archivers.includes(id),
       settings: { electionTimeoutMs: 1_000 },
       now: () => state.seconds * 1_000,
     })
@@ -77,6 +78,14 @@ test('leader priority - leadership moves once, to the highest', async () => {
 
 test('leader priority - equal priorities move nothing', async () => {
   expect(await clusterOf({ a: 2, b: 2, c: 1 }).pass(100)).toEqual([])
+})
+
+test.each([
+  ['b', ['b at 6']],
+  ['bc', ['c at 6']],
+  ['abc', []],
+])('leader priority - the off-site archive, on %s, outranks priorities', async (archivers, transfers) => {
+  expect(await clusterOf({ a: 1_000, b: 0, c: 1 }, archivers).pass(2_000)).toEqual(transfers)
 })
 
 const UNFIT: Record<string, (cluster: ReturnType<typeof clusterOf>) => unknown> = {
