@@ -36,6 +36,7 @@
  *            `PRAGMA foreign_keys` that changes nothing.
  *   9        Another build of SQLite. The first write to an empty database turns its foreign keys on. Restricted callers
  *            adopt no orphans while keys are off either. VACUUM keeps rowids. CDC is told when ALTER COLUMN converts values.
+ *            An offline write spares the originals of a copy that was rejected.
  * ```
  */
 export const FIRST_LEVEL = 0
@@ -56,7 +57,7 @@ export const NEWEST_LEVEL = 9
  * A replica reaches a level only by applying the entry that raises it, or by restoring a snapshot. Both record the
  * revision, so a build detects a mismatch before it applies any entry of a different revision.
  */
-export const REVISION = 26
+export const REVISION = 27
 
 /**
  * The revision of each feature level. Released levels must stay listed, because their releases reject a level unless it
@@ -132,6 +133,9 @@ export const KEPT_ROWIDS_LEVEL = 9
 
 /** The feature level from which CDC endpoints are told that ALTER COLUMN has converted values. */
 export const REPORTED_CONVERSIONS_LEVEL = 9
+
+/** The feature level from which an offline write spares the originals of a rejected copy. */
+export const LOST_COPIES_LEVEL = 9
 
 /** Throws if this version does not support the feature level. The replica cannot continue then. */
 export function checkLevel(featureLevel: number): number {

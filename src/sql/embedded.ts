@@ -2,7 +2,7 @@
 
 export { type CurrentColumns, columnConflict } from './conflicts/column-conflicts.ts'
 export { idsInDigest, idsOf } from './conflicts/column-ids.ts'
-export { mergeColumns, updatedColumns } from './conflicts/missed-columns.ts'
+export { isSource, mergeColumns, missedBy } from './conflicts/missed-columns.ts'
 export { withoutLost } from './conflicts/removed-rows.ts'
 export { isWithin } from './conflicts/row-set.ts'
 export { changedBy, tagOf, WriteRun } from './conflicts/write-run.ts'

@@ -20,6 +20,11 @@ export const OFFLINE_SYNC: readonly Bug[] = [
         caughtBy: [WRITES],
       },
       {
+        what: 'a cascade deletes the originals of a rejected copy',
+        edits: [edit('src/sql/sync/lost-copies.ts', 'reached.has(table)', 'named.has(table)')],
+        caughtBy: [unit('unit/sql/sync/lost-copies', 'lost copies - a cascade spares the originals too')],
+      },
+      {
         what: 'a rejected write is done once it was dismissed',
         edits: [
           edit(

@@ -1,6 +1,8 @@
 /**
  * The columns that a device's unapplied writes should have updated, as lower-case `table.column`, where either part may
  * be `*`. If one is a foreign key, rows have not moved as they did on the device. See `sync/blind-cascades.ts`.
+ *
+ * The same lists hold the names from which those writes should have copied values, as `.name`. See `sync/lost-copies.ts`.
  */
 import { type SqlStatement, wordsOf } from '../portable/index.ts'
 import { isWithin } from './row-set.ts'
@@ -10,9 +12,46 @@ export const ALL_COLUMNS = '*.*'
 /** The limit on the size of a list, in characters. A longer one becomes {@link ALL_COLUMNS}. */
 const LENGTH_MAX = 4_000
 
-interface Write {
+export interface Write {
   readonly statements: readonly SqlStatement[]
-  readonly effects?: Pick<WriteEffects, 'segments'> | undefined
+  readonly effects?: Pick<WriteEffects, 'segments' | 'removed'> | undefined
+}
+
+/** What is missed if these writes are not applied. */
+export function missedBy(writes: readonly Write[]): readonly string[] {
+  const effective = writes.flatMap(({ statements, effects }) =>
+    statements.filter((_, at) => effects?.segments?.[at]?.some(({ count }) => count)),
+  )
+  return mergeColumns(
+    updatedColumns(writes),
+    effective.flatMap(({ sql }) => sourcesIn(sql)),
+  )
+}
+
+export function isSource(entry: string): boolean {
+  return entry.startsWith('.')
+}
+
+/** The names in a text that stores values from a query. A query in the outermost WHERE only selects rows. */
+function sourcesIn(sql: string): string[] {
+  const words = wordsOf(sql)
+  if (!words.some(({ word }) => word === 'into' || word === 'set')) return []
+  let [depth, isCondition] = [0, false]
+  const hasQuery = words.some(({ word, symbol, start }, i) => {
+    if (symbol === '(') depth++
+    else if (symbol === ')') depth--
+    else if (depth === 0 && word === 'where') isCondition = true
+    else if (sql[start] === ';' || word === 'set' || word === 'select') isCondition &&= depth > 0
+    const previous = words[i - 1]?.word
+    return word === 'from' && !isCondition && previous !== 'distinct' && previous !== 'delete'
+  })
+  if (!hasQuery) return []
+  const first = words.findIndex(({ word }) => word === 'select' || word === 'set')
+  return words.flatMap(({ kind, name, symbol }, i) => {
+    const isValue = kind === 'string' && !['from', 'join'].includes(words[i - 1]?.word ?? '')
+    if (i < first || isValue) return []
+    return name || symbol === '*' ? `.${name || '*'}` : []
+  })
 }
 
 /** The columns that the writes assigned in existing rows on the device. One without statements stands for forgotten ones. */

@@ -14,7 +14,7 @@ import type { SqliteSession } from '../session/session.ts'
 
 const BLIND =
   'an earlier write was not applied in full, and this one may delete rows that the device can no longer see. Check the current rows, and write again'
-const SCHEMA = "SELECT type, tbl_name, sql FROM main.sqlite_schema WHERE type IN ('table', 'trigger')"
+export const SCHEMA = "SELECT type, tbl_name, sql FROM main.sqlite_schema WHERE type IN ('table', 'trigger')"
 
 type Schema = readonly (readonly string[])[]
 
@@ -96,7 +96,7 @@ function edgesOf(table: string, sql: string): { readonly from: string; readonly 
 }
 
 /** The lower-case tables from which the statements may remove rows through foreign keys and triggers. */
-function cascadesOf(statements: readonly SqlStatement[], schema: Schema): ReadonlySet<string> {
+export function cascadesOf(statements: readonly SqlStatement[], schema: Schema): ReadonlySet<string> {
   const edges = schema.flatMap(([, name = '', sql = '']) => edgesOf(name.toLowerCase(), sql))
   const byTable = Map.groupBy(edges, ({ from }) => from)
   const next = (table: string): string[] => byTable.get(table)?.map(({ to }) => to) ?? []

@@ -14,13 +14,14 @@
 import {
   DETERMINISM_LEVEL,
   FAILURES_LEVEL,
+  LOST_COPIES_LEVEL,
   type SqlErrorDetails,
   WRITE_EFFECTS_LEVEL,
 } from '../../base/index.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
 import { type CurrentColumns, columnConflict } from '../conflicts/column-conflicts.ts'
 import type { ScopedCommand } from '../conflicts/device-scope.ts'
-import { ALL_COLUMNS, isColumn, mergeColumns, updatedColumns } from '../conflicts/missed-columns.ts'
+import { ALL_COLUMNS, isColumn, mergeColumns, missedBy, updatedColumns } from '../conflicts/missed-columns.ts'
 import { REMOVES_OTHERS, type RemovedRows, removesOthers, withoutLost } from '../conflicts/removed-rows.ts'
 import { parseEffects, tagOf, type WriteEffects, WriteRun } from '../conflicts/write-run.ts'
 import { crashedIn, replicatedDetails, resultOfError, SKIPPED, StatementError } from '../errors.ts'
@@ -44,6 +45,7 @@ import {
   saving,
   shortened,
 } from './devices-table.ts'
+import { lostCopyConflict } from './lost-copies.ts'
 import type { DeviceRow, RejectionRecord } from './replica-read.ts'
 import { undoneRejection } from './restored-devices.ts'
 
@@ -261,10 +263,15 @@ class DeviceWrites {
       ? effects?.removed && withoutLost(effects.removed, new Set(lost))
       : undefined
     const claims = isTooLong || isSkipped ? {} : this.#changeOfClaims(effects ?? {}, statements)
+    const checksCopies = (this.#command.featureLevel ?? 0) >= LOST_COPIES_LEVEL
+    const own = { statements, effects }
     const updated = (): readonly string[] =>
-      isTooLong || isSkipped ? [ALL_COLUMNS] : updatedColumns([{ statements, effects }])
-    const missed = ({ isPartial }: WriteRun): readonly string[] =>
+      isTooLong || isSkipped ? [ALL_COLUMNS] : (checksCopies ? missedBy : updatedColumns)([own])
+    const missed = ({ isPartial }: Pick<WriteRun, 'isPartial'>): readonly string[] =>
       mergeColumns([...lost.filter(isColumn), ...(isPartial ? updated() : [])], effects?.missedColumns)
+    const conflict = (): string | undefined =>
+      this.#layoutConflict(effects ?? {}, statements) ??
+      (checksCopies ? lostCopyConflict(this.#session, own, missed({ isPartial: false })) : undefined)
     const run = new WriteRun({
       expected: effects,
       changedClaim: claims.changedClaim,
@@ -279,7 +286,7 @@ class DeviceWrites {
         }),
       rehearsed: removable && new Set(removable.tables),
       lost,
-      conflict: isTooLong || isSkipped ? undefined : this.#layoutConflict(effects ?? {}, statements),
+      conflict: isTooLong || isSkipped ? undefined : conflict(),
     })
     const applied = (): StoredDevice => {
       const { counts } = run.effects

@@ -13,7 +13,7 @@
 import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
 import type { DeviceState, DeviceWrite } from '../../../api/index.ts'
 import { DebrosError, type SqlCodes, type SqlReason, sqlCodesFor } from '../../../base/index.ts'
-import { isWithin, mergeColumns, tagOf, updatedColumns, withoutLost } from '../../../sql/embedded.ts'
+import { isSource, isWithin, mergeColumns, missedBy, tagOf, withoutLost } from '../../../sql/embedded.ts'
 import type { WriteEffects } from '../../../sql/index.ts'
 import { areEqual, decodeRecord, encodeRecord, type RecordFile } from './record-file.ts'
 
@@ -280,12 +280,13 @@ export class ReplicaWriteQueue {
   ): void {
     if (after === undefined) return
     const lost = new Set(unapplied.map(({ seed }) => tagOf(seed)))
-    const missed = updatedColumns([...unapplied, ...doubtful])
+    const missed = missedBy([...unapplied, ...doubtful])
     this.#waiting = this.#waiting.map((write) => {
       const { number, effects } = write
       if (number <= after || effects?.removed === undefined) return write
       const removed = withoutLost(effects.removed, lost)
-      const missedColumns = isWithin(removed, {}) ? [] : mergeColumns(effects.missedColumns ?? [], missed)
+      const relevant = isWithin(removed, {}) ? missed.filter(isSource) : missed
+      const missedColumns = mergeColumns(effects.missedColumns ?? [], relevant)
       const isMarked = effects.followsRejected && areEqual(missedColumns, effects.missedColumns ?? [])
       if (isMarked && removed === effects.removed) return write
       this.#needsRewrite = true
@@ -545,12 +546,11 @@ export class ReplicaWriteQueue {
   }
 }
 
-/** Whether the cluster applied an update to fewer rows than the device did. */
+/** Whether the cluster applied an update or a copy to fewer rows than the device did. */
 export function isPartialUpdate(write: ReplicaWrite, outcome = write.outcome): boolean {
   const counts = (outcome?.kind === 'done' && outcome.counts) || []
   return (
-    counts.some((count, at) => count < (write.effects?.counts?.[at] ?? 0)) &&
-    updatedColumns([write]).length > 0
+    counts.some((count, at) => count < (write.effects?.counts?.[at] ?? 0)) && missedBy([write]).length > 0
   )
 }
 

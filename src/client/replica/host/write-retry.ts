@@ -3,7 +3,7 @@
  * compares it with its own local run. These checks compare it with the original, which is what the user saw.
  */
 import { DebrosError } from '../../../base/index.ts'
-import { changedBy, isWithin, tagOf, updatedColumns, withoutLost } from '../../../sql/embedded.ts'
+import { changedBy, isWithin, missedBy, tagOf, withoutLost } from '../../../sql/embedded.ts'
 import type { WriteEffects } from '../../../sql/index.ts'
 import { areEqual } from './record-file.ts'
 import { isPartialUpdate, type ReplicaWrite, type ReplicaWriteQueue } from './write-queue.ts'
@@ -76,7 +76,7 @@ export function asRetry(
   const partial = original.effects?.missedColumns?.length
     ? queue.all.filter((one) => isPartialUpdate(one))
     : []
-  const missedColumns = updatedColumns(
+  const missedColumns = missedBy(
     [...queue.rejected, ...partial].filter(
       ({ id, timeMs, statements }) =>
         id !== original.id && (timeMs <= original.timeMs || statements.length === 0),
