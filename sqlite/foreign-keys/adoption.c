@@ -48,6 +48,7 @@ static int isBehindViews(Table *pTab){
   Walker walker = {.xExprCallback = sqlite3ExprWalkNoop, .xSelectCallback = findTableInSelect, .u.pTab = pTab};
   HashElem *p;
   int i, usesViews = 0;
+  SINCE_9(usesViews = rls.db==0 || pTab->pSchema!=rls.db->aDb[0].pSchema);   /* other connections have no rules to ask */
   for(p=sqliteHashFirst(&pTab->pSchema->tblHash); p; p=sqliteHashNext(p)){
     Table *pView = sqliteHashData(p);
     for(i=0; IsVirtual(pView) && i<pView->u.vtab.nArg; i++) walker.eCode |= mentions(pView->u.vtab.azArg[i], pTab->zName);

@@ -23,10 +23,67 @@ static void forgiveOrphans(Vdbe *v){
 /* Counting never reaches a larger key, and starting above one could leave the table no keys. */
 #define CHILD_KEY_MAX ((i64)1<<62)
 
+#ifdef DEBROS_DEFAULT_KEYS
+/*
+** The table of rules beside this table, if the caller is unrestricted. Its automatic keys skip orphans, too, or a server
+** would give one user's rows to another. Statements outlive changes of the rules, so only the schema may decide their code.
+*/
+static Table *unloadedRules(sqlite3 *db, const Table *pTab){
+  METER_FREE(db);
+  return db==rls.db ? 0 : sqlite3HashFind(&pTab->pSchema->tblHash, "debros_rules");
+}
+
+/* A SQL function: mentions() for a text and a name. */
+static void mentionsName(sqlite3_context *pCtx, int nArg, sqlite3_value **apArg){
+  const char *zText = (const char*)sqlite3_value_text(apArg[0]);
+  (void)nArg;
+  meterAdd(sqlite3_value_bytes(apArg[0]));
+  sqlite3_result_int(pCtx, mentions(zText, (const char*)sqlite3_value_text(apArg[1])));
+}
+
+/*
+** Returns a register that is positive if regSuspect is, or if unloaded rules may read the child. Like isGuardedKey(), this
+** spares a scan of other tables, such as a log without an index.
+*/
+static int codeSuspectIfRuled(Parse *pParse, Table *pChild, int regSuspect){
+  static FuncDef mention = {2, SQLITE_UTF8, 0, 0, mentionsName, 0, 0, 0, "debros_mentions", {0}};
+  Table *pRules = unloadedRules(pParse->db, pChild);
+  Vdbe *v = pParse->pVdbe;
+  const int regRuled = pParse->nMem + 1;
+  const int regArgs = regRuled + 1;
+  int aiCol[2], i, iCur, addrLoop, done;
+  METER_FREE(pParse->db);
+  if( pRules==0 ) return regSuspect;
+  pParse->nMem += 3;
+  aiCol[0] = IsOrdinaryTable(pRules) ? sqlite3ColumnIndex(pRules, "on_table") : -1;
+  aiCol[1] = IsOrdinaryTable(pRules) ? sqlite3ColumnIndex(pRules, "allow") : -1;
+  if( aiCol[0]<0 || aiCol[1]<0 || isBehindViews(pChild) ){
+    sqlite3VdbeAddOp2(v, OP_Integer, 1, regRuled);
+    return regRuled;
+  }
+  iCur = pParse->nTab++;
+  done = sqlite3VdbeMakeLabel(pParse);
+  sqlite3VdbeAddOp2(v, OP_IntCopy, regSuspect, regRuled);
+  sqlite3VdbeLoadString(v, regArgs+1, pChild->zName);
+  sqlite3OpenTable(pParse, iCur, sqlite3SchemaToIndex(pParse->db, pRules->pSchema), pRules, OP_OpenRead);
+  sqlite3VdbeAddOp2(v, OP_IfPos, regRuled, done);
+  addrLoop = sqlite3VdbeAddOp2(v, OP_Rewind, iCur, done) + 1;
+  for(i=0; i<2; i++){
+    sqlite3ExprCodeGetColumnOfTable(v, pRules, iCur, aiCol[i], regArgs);
+    sqlite3VdbeAddFunctionCall(pParse, 0, regArgs, regRuled, 2, &mention, 0);
+    sqlite3VdbeAddOp2(v, OP_IfPos, regRuled, done);
+  }
+  sqlite3VdbeAddOp2(v, OP_Next, iCur, addrLoop);
+  sqlite3VdbeResolveLabel(v, done);
+  sqlite3VdbeAddOp1(v, OP_Close, iCur);
+  return regRuled;
+}
+#endif
+
 /* The child's column that refers to the parent's INTEGER PRIMARY KEY, or -1. */
-static int childColumnOf(const sqlite3 *db, FKey *pKey, Table *pParent){
+static int childColumnOf(sqlite3 *db, FKey *pKey, Table *pParent){
   int i;
-  if( pParent->iPKey<0 || (pKey->pFrom==pParent && db!=rls.db) ) return -1;
+  if( pParent->iPKey<0 || (pKey->pFrom==pParent && db!=rls.db SINCE_9(&& !unloadedRules(db, pParent))) ) return -1;
   SINCE_9(if( guardsUnenforced(db) && !isGuardedKey(rls.db, pKey) ) return -1);
   for(i=0; i<pKey->nCol; i++){
     const char *zParent = parentColumnOf(pKey, pParent, i);
@@ -59,6 +116,7 @@ static void codeAboveChildren(Parse *pParse, FKey *pKey, int iCol, int regKey, i
   int addrLoop;
   if( !isOrdered && !isGuardedKey(pParse->db, pKey) ){
     /* A scan for every row would make a bulk load quadratic. */
+    SINCE_9(regSuspect = codeSuspectIfRuled(pParse, pChild, regSuspect));
     sqlite3VdbeAddOp2(v, OP_IfPos, regSuspect, sqlite3VdbeCurrentAddr(v)+2);
     sqlite3VdbeGoto(v, done);
   }
@@ -102,12 +160,13 @@ static void codeWaitingChild(Parse *pParse, FKey *pKey){
 
 /*
 ** Called by an OP_NewRowid whose key is above all others. Sets its register P4 if orphans may refer to that key: to 1 if the
-** table is empty, and to -1 while deleting a row keeps its children, or for a restricted caller, whom adoption.c would reject.
+** table is empty, and to -1 while deleting a row keeps its children, or for a restricted caller, whom adoption.c would reject,
+** or if P5 says that there are unloaded rules.
 ** Not while a violation is pending, because a child that was written first may be waiting for this very key.
 */
 static void suspectOrphans(Vdbe *v, const VdbeOp *pOp, int isEmpty){
   const sqlite3 *db = v->db;
-  if( pOp->p4type!=P4_INT32 || !(isEmpty || db->keepsChildren || db==rls.db) ) return;
+  if( pOp->p4type!=P4_INT32 || !(isEmpty || db->keepsChildren || db==rls.db SINCE_9(|| pOp->p5)) ) return;
   if( v->nFkConstraint || db->nDeferredCons || db->nDeferredImmCons || db->hasWaitingChild ) return;
   sqlite3VdbeMemSetInt64(&v->aMem[pOp->p4.i], isEmpty ? 1 : -1);
 }
@@ -115,7 +174,9 @@ static void suspectOrphans(Vdbe *v, const VdbeOp *pOp, int isEmpty){
 /* OP_NewRowid, except that it skips the keys of suspected orphans. */
 static void codeNewKey(Parse *pParse, Table *pTab, int iCur, int regKey, int regAutoinc){
   Vdbe *v = pParse->pVdbe;
-  FKey *pKey = (pParse->db->flags & SQLITE_ForeignKeys) SINCE_9(|| guardsUnenforced(pParse->db)) ? sqlite3FkReferences(pTab) : 0;
+  SINCE_9(const int hasRules = unloadedRules(pParse->db, pTab)!=0;)
+  FKey *pKey = (pParse->db->flags & SQLITE_ForeignKeys) SINCE_9(|| guardsUnenforced(pParse->db) || hasRules)
+    ? sqlite3FkReferences(pTab) : 0;
   int regSuspect, regLeast, addrOnce, done;
   while( pKey && childColumnOf(pParse->db, pKey, pTab)<0 ) pKey = pKey->pNextTo;
   if( pKey==0 ){
@@ -127,6 +188,7 @@ static void codeNewKey(Parse *pParse, Table *pTab, int iCur, int regKey, int reg
   done = sqlite3VdbeMakeLabel(pParse);
   sqlite3VdbeAddOp2(v, OP_Integer, 0, regSuspect);
   sqlite3VdbeAddOp4Int(v, OP_NewRowid, iCur, regKey, regAutoinc, regSuspect);
+  SINCE_9(sqlite3VdbeChangeP5(v, hasRules));
   sqlite3VdbeAddOp2(v, OP_IfNot, regSuspect, done);
   addrOnce = sqlite3VdbeAddOp0(v, OP_Once);
   sqlite3VdbeAddOp2(v, OP_IntCopy, regKey, regLeast);

@@ -77,6 +77,29 @@ describe('the first automatic key', () => {
   })
 })
 
+describe("an unrestricted caller's automatic key", () => {
+  test('skips the orphans of a table without an index from when a rule names it', () => {
+    const db = database(
+      PARENT,
+      'CREATE TABLE c (p REFERENCES p)',
+      INSERT,
+      'INSERT INTO c VALUES (2), (3)',
+      rules('p'),
+    )
+    db.execute(INSERT)
+    db.execute(rules('c'))
+    db.execute(INSERT)
+    expect(db.rows('SELECT id FROM p ORDER BY id').join()).toBe('1,2,4')
+  })
+
+  test('skips orphans in its own table', () => {
+    const table = 'CREATE TABLE t (id INTEGER PRIMARY KEY, up REFERENCES t)'
+    const db = database(table, 'INSERT INTO t VALUES (1, 2)', rules('t'))
+    db.execute('INSERT INTO t DEFAULT VALUES')
+    expect(db.rows('SELECT id FROM t').join()).toBe('1,3')
+  })
+})
+
 describe('a failed foreign key', () => {
   const family = () =>
     database(
@@ -318,6 +341,21 @@ describe.for([
         expect(db.rows('SELECT id FROM p ORDER BY id').join()).toBe('1,2')
       }
     })
+  })
+
+  test.for(['ON', 'OFF'])('does not get it through an automatic key of the server, with keys %s', (keys) => {
+    const added = (db) => {
+      db.execute(`PRAGMA debros_foreign_keys = ${keys}`)
+      db.execute(INSERT)
+      return db.rows('SELECT max(id) FROM p').join()
+    }
+    const view = `CREATE VIEW v AS SELECT * FROM c; ${allow('v')}`
+    const other = `CREATE TABLE d (x); ${allow('d', 'x IN (SELECT id FROM c)')}`
+    expect([start(), start('', view), start('', other)].map(added)).toEqual(['3', '3', '3'])
+    expect(added(start('', 'DROP TABLE debros_rules'))).toBe('2')
+    const asked = start()
+    asked.execute(`PRAGMA debros_foreign_keys = ${keys}`)
+    expect(asked.execute(ADOPT)).toMatchObject([{ kind: 'write' }])
   })
 
   test('pays nothing for a key that no rule reads', () => {
