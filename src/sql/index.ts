@@ -55,6 +55,7 @@ export { DEVICES_TABLE, deviceRowOf } from './sync/devices-table.ts'
 export type { RejectionRecord, ReplicaDevice, ReplicaPiece, TableDigests } from './sync/replica-read.ts'
 export {
   beginsAsWrite,
+  hasVacuum,
   inspectRequest,
   isPlainRequest,
   isQuery,

@@ -61,8 +61,17 @@ test('before an upgrade is final, nothing renumbers rowids unasked, and old data
   using backup = new DatabaseSync(file)
   expect(backup.prepare('SELECT rowid FROM t').get()).toEqual({ rowid: 5 })
   await node.database.execute([ALBUMS], { namespace: 'early' })
+  for (const content of ['t', "''"]) {
+    const indexed = { namespace: `indexed-${content.length}` }
+    await node.database.execute(['CREATE TABLE t (a)', 'VACUUM'], { ...indexed, transaction: false })
+    await node.database.execute([`CREATE VIRTUAL TABLE words USING fts5(a, content=${content})`], indexed)
+    await expect(node.database.execute(['VACUUM'], indexed)).rejects.toMatchObject({
+      code: 'CLUSTER_VERSION_MIXED',
+    })
+  }
 
   await node.cluster.finalize()
+  await node.database.execute(['VACUUM'], { namespace: 'indexed-1' })
   await node.namespaces.erase('shop')
   expect((await node.database.query('SELECT rowid FROM t', [], shop)).values).toEqual([[5]])
   await node.database.execute([ALBUMS], { namespace: 'late' })

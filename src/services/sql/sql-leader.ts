@@ -8,7 +8,7 @@ import {
   type SqlRequest,
 } from '../../api/index.ts'
 import { type Identity, payerFor, type Quotas } from '../../auth/index.ts'
-import { checkNamespace, DebrosError } from '../../base/index.ts'
+import { checkNamespace, DebrosError, KEPT_ROWIDS_LEVEL } from '../../base/index.ts'
 import { randomUint32 } from '../../base/system/index.ts'
 import {
   type CallerChecks,
@@ -35,10 +35,17 @@ import {
   type WriteHead,
 } from '../../cluster/index.ts'
 import type { TransactionMessages } from '../../pubsub/index.ts'
-import { encodeSqlEntry, SHARE_WORK_MIN, type SqlMachine, type SqlResult } from '../../sql/index.ts'
+import {
+  encodeSqlEntry,
+  hasVacuum,
+  SHARE_WORK_MIN,
+  type SqlMachine,
+  type SqlResult,
+} from '../../sql/index.ts'
 import { DatabaseRequest as WireRequest } from '../../wire/index.ts'
 import type { LocalReads } from './local-reads.ts'
 import type { TimeLimits } from './time-limits.ts'
+import { checkVacuum } from './vacuum-check.ts'
 
 /**
  * The most values that a forwarded read may return. Encoding one takes a microsecond or two on the leader's main
@@ -87,6 +94,12 @@ export class SqlLeader implements LeaderHandler<LeaderRequest, DatabaseResponse>
     if (!submitted.logged || request.mode === 'query') return await this.#read(submitted, since, limits, call)
     const { featureLevel, sql, quotas, messages: outbox } = this.#components
     const { timeLimits, servedBy } = this.#init
+    if (
+      featureLevel.inForce < KEPT_ROWIDS_LEVEL &&
+      request.caller === undefined &&
+      request.statements.some(hasVacuum)
+    )
+      await checkVacuum(this.#components, request, limits)
     const timeMs = Date.now()
     const limited = timeLimits.ofWrite(request)
     const trial = limits.isTrial === true && trialOf(request, limited.stepsMax)

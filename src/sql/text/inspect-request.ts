@@ -102,6 +102,11 @@ export function isScript(sql: string): boolean {
   return segments.length > 1 && !usesSession && !segments.some(({ verb }) => verb === 'vacuum')
 }
 
+/** Whether any statement in the text is a VACUUM. */
+export function hasVacuum({ sql }: { readonly sql: string }): boolean {
+  return /\bvacuum\b/i.test(sql) && analyses.get(sql).segments.some(({ verb }) => verb === 'vacuum')
+}
+
 /** Whether all statements in the text are DELETEs. */
 export function onlyDeletes({ sql }: { readonly sql: string }): boolean {
   if (sql.length > INSPECTED_MAX || !/delete/i.test(sql)) return false
