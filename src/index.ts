@@ -69,7 +69,7 @@ export interface NodeOptions
 
 /** Besides those that settings fill. */
 const NODE_OPTIONS: Known<Exclude<keyof (NodeInit & TimingOption), keyof OptionsOf<'node'>> | 'http'> = known(
-  `http gateway gatewayNamespace localGateway servers ioWorkers hosting firstNodeId raftAddress raftAdvertise joinAddresses discoverAddresses socksProxy clusterSecret rereadClusterSecret onClusterSecret keepClusterSecret certificate version autoBackup autoRestore changeCapture authorizer loginProviders joinCredentials maintenance counters logger linkFilter timing`,
+  `http gateway gatewayNamespace localGateway servers ioWorkers hosting firstNodeId raftAddress raftAdvertise joinAddresses discoverAddresses socksProxy clusterSecret rereadClusterSecret onClusterSecret keepClusterSecret certificate version autoBackup autoRestore changeCapture authorizer loginProviders joinCredentials maintenance trustsIndexes counters logger linkFilter timing`,
 )
 const HTTP_OPTIONS: Known<keyof HttpOptions> = known(
   'host port advertise allowOrigin tls limits threads build',

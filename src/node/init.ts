@@ -122,6 +122,8 @@ export interface NodeInit extends Partial<Omit<Settings, 'dataDir' | 'raft' | 'r
   readonly reads?: Partial<SqlReadLimits>
   /** Schedule of VACUUM and ANALYZE while this node leads. @default none */
   readonly maintenance?: MaintenanceIntervals
+  /** Loads a dump's search indexes even if they no longer match its rowids, as rqlite does. @default false */
+  readonly trustsIndexes?: boolean
   /** Where to record metrics. @default new counters */
   readonly counters?: Counters
   readonly logger?: Logger

@@ -73,6 +73,7 @@ export function rqlitedNodeInit(
     },
     reads: { readTimeoutMs: values['read-timeout'] },
     maintenance: { vacuumMs: values['auto-vacuum-int'], optimizeMs: values['auto-optimize-int'] },
+    trustsIndexes: true,
     raft: raftSettings(values),
     ...outbound,
     version: build.version,

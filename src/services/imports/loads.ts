@@ -42,6 +42,11 @@ export interface LoadsComponents {
   readonly counters: Counters
 }
 
+interface LoadsInit {
+  readonly servedBy: () => string
+  readonly trustsIndexes?: boolean | undefined
+}
+
 /** One import in progress. */
 interface Load {
   readonly isBackup?: boolean | undefined
@@ -54,8 +59,10 @@ interface Load {
 export class Loads {
   readonly #components: LoadsComponents
   readonly #servedBy: () => string
+  readonly #trustsIndexes: boolean
 
-  constructor(components: LoadsComponents, { servedBy }: { servedBy: () => string }) {
+  constructor(components: LoadsComponents, { servedBy, trustsIndexes = false }: LoadsInit) {
+    this.#trustsIndexes = trustsIndexes
     this.#components = components
     this.#servedBy = servedBy
     components.counters.declare('store', ['num_loads', 'num_boots'])
@@ -80,7 +87,7 @@ export class Loads {
         await copy.check(options.isBackup)
         return { kind, tables: await copy.contents() }
       }
-      await copy.text()
+      await copy.text(this.#trustsIndexes)
       return { kind, tables: [] }
     })
   }
@@ -150,7 +157,7 @@ export class Loads {
           yield* pieces
         })(),
       )
-      return await this.#replicate(load, 'text', await copy.text())
+      return await this.#replicate(load, 'text', await copy.text(this.#trustsIndexes))
     })
   }
 

@@ -101,6 +101,8 @@ interface SqlServiceInit {
   readonly timeLimits: TimeLimits
   /** The claims whose changes never reject an offline write. */
   readonly ignoredClaims?: readonly string[]
+  /** Whether a dump's search indexes are loaded unchecked. */
+  readonly trustsIndexes?: boolean | undefined
 }
 
 /** A write that can be retried until its outcome is known. It is applied once. */

@@ -5,16 +5,19 @@
  * rewritten as CREATE VIRTUAL TABLE, and the rest of the dump then fills the table.
  *
  * The script's schema is also built in an empty database, without the rows, to check that its tables will be writable.
+ * The rows are loaded too if an index may refer to their rowids, see renumbered-rows.ts.
  */
+import { DebrosError } from '../../base/index.ts'
 import { partsOf } from '../engine/load-text.ts'
 import { StatementError } from '../errors.ts'
-import type { BlockFile } from '../pages/block-file.ts'
+import { BlockFile } from '../pages/block-file.ts'
 import { namesIn, quoteIdentifier, SqlTokens, splitStatements, unquote } from '../portable/index.ts'
 import type { SqliteSession } from '../session/session.ts'
 import { monotonicMs } from '../sqlite/execution-guard.ts'
 import { analyzeSql } from '../text/sql-filter.ts'
 import { virtualTable } from './dump-schema.ts'
 import { describeMissingFeatures, type FailedStatement } from './load-checks.ts'
+import { repairOf, type SuspectIndex, suspectIndexes } from './renumbered-rows.ts'
 
 /** The table in which libSQL describes its vector indexes. */
 const VECTOR_METADATA = 'libsql_vector_meta_shadow'
@@ -35,8 +38,12 @@ const CLEARING = /^(?:PRAGMA foreign_keys=OFF;|DROP )/
 
 /** The beginnings of statements that change the schema. */
 const SCHEMA = /^\s*(?:create|drop|alter)\b/i
+/** The beginnings of statements that change rows. */
+const ROWS = /^\s*(?:insert|replace|update|delete)\b/i
 /** Time limit for one statement: CREATE TABLE … AS could compute forever. */
 const STATEMENT_MS = 1_000
+/** Time limit for loading the rows and checking their indexes, as long as that of the import itself. */
+const TRIAL_MS = 600_000
 
 interface InspectedText {
   /** The text to replicate: the original, or an equivalent one. */
@@ -52,11 +59,16 @@ export function isPlainText(text: Uint8Array): boolean {
   )
 }
 
-/** Inspects and, if necessary, rewrites a SQL script. `open` must open a session on an empty database. */
-export function inspectText(text: BlockFile, open: () => SqliteSession): InspectedText {
+type Open = (file: BlockFile) => SqliteSession
+
+/**
+ * Inspects and, if necessary, rewrites a SQL script. Throws `LOAD_INVALID` if it would leave an index pointing at other
+ * rows, unless `trustsIndexes` is set.
+ */
+export function inspectText(text: BlockFile, open: Open, trustsIndexes: boolean): InspectedText {
   const words = notableWords(text)
   if (words.size === 0) return { text }
-  const skeleton = new Skeleton(open())
+  const skeleton = new Skeleton(open(new BlockFile()))
   const omitted = words.has(VECTOR_METADATA) ? vectorShadows(text) : new Set<string>()
   for (const table of SAMPLES) if (words.has(table)) omitted.add(table)
   const other =
@@ -71,7 +83,36 @@ export function inspectText(text: BlockFile, open: () => SqliteSession): Inspect
     other?.write(Buffer.from(isStart ? sql.replace(D1_EXPORT, 'PRAGMA foreign_keys=OFF;') : sql), other.size)
     isStart &&= CLEARING.test(sql)
   }
-  return { text: other ?? text, refusal: skeleton.missingFeatures() }
+  const refusal = skeleton.missingFeatures()
+  if (other !== undefined && refusal === undefined && !trustsIndexes)
+    appendRepairs(other, skeleton.suspectIndexes(dump), open)
+  return { text: other ?? text, refusal }
+}
+
+/** Tries the script in an empty database, and adds the statements that make these indexes match their tables again. */
+function appendRepairs(text: BlockFile, indexes: readonly SuspectIndex[], open: Open): void {
+  if (indexes.length === 0) return
+  const file = text.newTemporary()
+  const atMs = monotonicMs() + TRIAL_MS
+  const loading = open(file)
+  const trial = new Skeleton(loading)
+  loading.connection.run('PRAGMA foreign_keys = OFF')
+  loading.connection.run('BEGIN')
+  for (const sql of splitStatements(partsOf(text)))
+    if (SCHEMA.test(sql) || ROWS.test(sql)) trial.make(sql, atMs)
+  if (loading.connection.isInTransaction) loading.connection.run('COMMIT')
+  if (monotonicMs() > atMs)
+    throw new DebrosError(
+      'LOAD_INVALID',
+      'checking the indexes of this dump took too long: import the database file',
+    )
+  // A new connection, because virtual tables have cached what their shadow tables had at first.
+  const { connection } = open(file)
+  for (const index of indexes) {
+    const repair = repairOf(connection, index)
+    // The empty comment closes one that the script has left open.
+    if (repair !== undefined) text.write(Buffer.from(`\n/**/;${repair};`), text.size)
+  }
 }
 
 function headOf(tokens: SqlTokens): string[] {
@@ -119,6 +160,8 @@ function notableWords(text: BlockFile): Set<string> {
 class ShellDump {
   /** The name prefixes of shadow tables: each virtual table's name in lower case, plus an underscore. */
   readonly #owners: string[] = []
+  /** The tables whose rows are inserted without a rowid, in lower case. */
+  readonly filled = new Set<string>()
 
   readonly #omitted: ReadonlySet<string>
 
@@ -135,6 +178,7 @@ class ShellDump {
     if (this.#omitted.has(objectOf(head))) return blank
     if (first === 'create') return `${sql}${this.#emptied(head)}`
     if (first === 'pragma') return second === 'writable_schema' ? blank : sql
+    if (first === 'insert' && !/^(?:rowid|_rowid_|oid)$/.test(head[4] ?? '')) this.filled.add(objectOf(head))
     if (first !== 'insert' || (third !== 'sqlite_schema' && third !== 'sqlite_master')) return sql
     let text = ''
     while (tokens.next()) {
@@ -144,6 +188,11 @@ class ShellDump {
     if (table === undefined) return sql
     this.#owners.push(`${table.name.toLowerCase()}_`)
     return `${blank.slice(text.split('\n').length - 1)}${text};`
+  }
+
+  /** Whether the shell has dumped this virtual table. Our own dumps create theirs directly, and keep rowids. */
+  has(table: string): boolean {
+    return this.#owners.includes(`${table.toLowerCase()}_`)
   }
 
   #emptied([, ...words]: readonly string[]): string {
@@ -163,13 +212,13 @@ class Skeleton {
   }
 
   /**
-   * Runs a schema statement. It is allowed to fail, because it may depend on data in the real database. Forbidden
+   * Runs a statement. It is allowed to fail, because it may depend on data in the real database. Forbidden
    * statements are skipped, because the replicas will reject them.
    */
-  make(sql: string): void {
+  make(sql: string, atMs = monotonicMs() + STATEMENT_MS): void {
     if (analyzeSql(sql).refusal !== undefined) return
     const { connection, guard } = this.#session
-    guard.begin({ kind: 'deadline', atMs: monotonicMs() + STATEMENT_MS })
+    guard.begin({ kind: 'deadline', atMs })
     try {
       connection.useOnce(sql, (statement) => {
         while (statement.step(guard));
@@ -180,6 +229,10 @@ class Skeleton {
       if (table !== undefined)
         this.#failed.push({ type: 'table', name: table.name, sql, complaint: error.message })
     }
+  }
+
+  suspectIndexes(dump: ShellDump): SuspectIndex[] {
+    return suspectIndexes(this.#session.connection, dump.filled).filter(({ name }) => dump.has(name))
   }
 
   /** See {@link describeMissingFeatures}. */

@@ -8,7 +8,7 @@ import { assert, DebrosError, errorMessage } from '../../base/index.ts'
 import { CHUNK_BYTES } from '../engine/snapshot-format.ts'
 import { imageInvalid, StatementError, scratchFailed } from '../errors.ts'
 import { SQL_DATABASE_BYTES_MAX } from '../limits.ts'
-import { BlockFile, temporaryIn, type VfsFile } from '../pages/block-file.ts'
+import { type BlockFile, temporaryIn, type VfsFile } from '../pages/block-file.ts'
 import { imageOf, normalizeHeader } from '../pages/database-image.ts'
 import { TemporaryFile } from '../pages/page-disk.ts'
 import { quoteIdentifier, quoteString, SqlTokens } from '../portable/index.ts'
@@ -129,9 +129,9 @@ export class Scratch {
    * Treats the file as a SQL script, and yields it in the form to replicate, rewritten if necessary. Throws
    * `LOAD_INVALID` if it cannot be imported.
    */
-  text(): Generator<Uint8Array<ArrayBuffer>> {
+  text(trustsIndexes = false): Generator<Uint8Array<ArrayBuffer>> {
     try {
-      const { text, refusal } = inspectText(this.#file, () => this.#open('write', new BlockFile()))
+      const { text, refusal } = inspectText(this.#file, (file) => this.#open('write', file), trustsIndexes)
       if (refusal !== undefined)
         throw new DebrosError('LOAD_INVALID', `not a text that can be loaded: ${refusal}`)
       return chunksOf(text)

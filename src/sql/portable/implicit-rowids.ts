@@ -25,7 +25,7 @@ export interface RowidUser {
 }
 
 const ROWID = new Set(['rowid', 'oid', '_rowid_'])
-const INDEX_MODULE = /^(?:fts[345]|rtree(?:_i32)?|geopoly)$/
+export const INDEX_MODULE = /^(?:fts[345]|rtree(?:_i32)?|geopoly)$/
 const BEFORE_TABLE = new Set(['from', 'join', 'update'])
 
 /** Returns what uses the rowid of each of these tables, if anything does. All names are in lower case. */
@@ -66,7 +66,8 @@ export function indexOfAnyTable(users: readonly RowidUser[]): string | undefined
   })?.what
 }
 
-function optionOf(words: readonly SqlWord[], name: string): string | undefined {
+/** The value of an option of CREATE VIRTUAL TABLE. */
+export function optionOf(words: readonly SqlWord[], name: string): string | undefined {
   return words.find((_, at) => words[at - 2]?.word === name && words[at - 1]?.symbol === '=')?.name
 }
 

@@ -29,9 +29,9 @@ export interface SqlScratch extends AsyncDisposable {
   file(): AsyncIterable<Uint8Array>
   /**
    * Converts the file, a SQL script, for replication. Rejects with `LOAD_INVALID` if the script creates tables that
-   * nobody could write to.
+   * nobody could write to, or, unless `trustsIndexes` is set, an index that points at other rows.
    */
-  text(): Promise<AsyncIterable<Uint8Array>>
+  text(trustsIndexes?: boolean): Promise<AsyncIterable<Uint8Array>>
   /**
    * The database, or some of its tables, as SQL text. Rejects with `BACKUP_INVALID` if a table does not
    * exist.
@@ -75,7 +75,7 @@ export function createSqlScratch({
     async *file() {
       yield* await call('file', undefined).then(readChunks)
     },
-    text: () => call('text', undefined).then(readChunks),
+    text: (trustsIndexes = false) => call('text', trustsIndexes).then(readChunks),
     dump: (tables) => call('dump', tables).then(readChunks),
     async contents() {
       const chunks: Uint8Array[] = []

@@ -94,7 +94,7 @@ function scratchCalls(scratch: Scratch) {
     vacuum: () => scratch.vacuum(),
     contents: () => begin(scratch.contents()),
     file: () => begin(scratch.read()),
-    text: () => begin(scratch.text()),
+    text: (trustsIndexes: boolean) => begin(scratch.text(trustsIndexes)),
     dump: (tables: readonly string[] | undefined) => begin(scratch.dump(tables)),
     /** The next chunks, or an empty array at the end. */
     next(): Uint8Array[] {
