@@ -32,6 +32,17 @@ export const BUILDS: readonly Bug[] = [
         ],
       },
       {
+        what: "a dump's search index keeps rowids that now belong to other rows",
+        edits: [
+          edit(
+            'src/sql/dump/inspect-text.ts',
+            'if (indexes.length === 0) return',
+            'if (indexes.length >= 0) return',
+          ),
+        ],
+        caughtBy: [unit('unit/sql/dump/renumbered-rows', 'never adds rows to an index of only some')],
+      },
+      {
         what: 'old data is raised while a member that may not support the level is down',
         edits: [
           edit(
