@@ -310,6 +310,7 @@ function createData(
       entryBytesMax: init.raft.entryBytesMax,
       timeLimits,
       ignoredClaims: init.syncIgnoredClaims,
+      trustsIndexes: init.trustsIndexes,
     },
   )
   const copies = new ReplicaFeeds({
