@@ -15,9 +15,9 @@ const LEVELS: readonly string[] = ['none', 'weak', 'linearizable', 'strong', 'au
 
 /**
  * Parameters that are checked for typos, because ignoring a misspelt one would silently drop a guarantee that the
- * caller asked for.
+ * caller asked for, or act on another database.
  */
-const GUARANTEES = ['transaction', 'level', 'freshness', 'freshness_strict'] as const
+const GUARANTEES = ['transaction', 'level', 'freshness', 'freshness_strict', 'namespace'] as const
 
 type DurationName = (typeof DURATIONS)[number]
 

@@ -28,6 +28,9 @@ describe('query parameters', () => {
     ['transactions', 'unknown parameter transactions: did you mean transaction?'],
     ['Transaction', 'unknown parameter Transaction: did you mean transaction?'],
     ['tranaction&pretty', 'unknown parameter tranaction: did you mean transaction?'],
+    ['namespce=photos', 'unknown parameter namespce: did you mean namespace?'],
+    ['namepsace=photos', 'unknown parameter namepsace: did you mean namespace?'],
+    ['NAMESPACE=photos', 'unknown parameter NAMESPACE: did you mean namespace?'],
     ['freshnes=1s', 'unknown parameter freshnes: did you mean freshness?'],
     ['freshness=1s&freshnessStrict', 'unknown parameter freshnessStrict: did you mean freshness_strict?'],
     ['a&'.repeat(1_001), 'more than 1000 parameters'],
@@ -44,6 +47,7 @@ describe('query parameters', () => {
     'a&'.repeat(999),
     // Parameters of other versions, of proxies, and for avoiding caches.
     'notime&byte_array&bypass&_=123&label=a&timing&consistency=strong',
+    'name=a&nonvoters&noleader&noparse&norwrandom&norwtime&nodes',
   ])('validation - %j is accepted', (query) => {
     expect(() => QueryParameters.parse(query)).not.toThrow()
   })
