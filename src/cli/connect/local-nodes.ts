@@ -1,6 +1,6 @@
 /** Finds the nodes of this machine, through the files that they leave in their data directories. */
 import { existsSync, lstatSync, readdirSync, readFileSync, statSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { projectFolder } from '../project-folder.ts'
 import { hasLinuxTables, type ListeningSocket, listeningSockets } from './listening-sockets.ts'
 
@@ -34,9 +34,12 @@ interface LocalPeer {
   readonly source: string
 }
 
-/** Finds the node that commands use by default, even if it is not running. */
+/** Finds the node that commands use by default: in the first root that has any, a running one, or else a stopped one. */
 export function findLocalPeer(): LocalPeer | undefined {
-  return roots().flatMap((root) => USUAL_DIRECTORIES.flatMap((name) => peerIn(join(root, name)) ?? []))[0]
+  const found = roots()
+    .map((root) => USUAL_DIRECTORIES.flatMap((name) => peerIn(join(root, name)) ?? []))
+    .find((peers) => peers.length > 0)
+  return found?.find(({ source }) => listenerOf(dirname(source)) !== undefined) ?? found?.[0]
 }
 
 /**

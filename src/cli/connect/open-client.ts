@@ -2,13 +2,12 @@
 import type { NetworkClient } from '../../client/index.ts'
 import { toCredentials } from '../option-values.ts'
 import type { CommandClientConfig } from './client-options.ts'
-import { localAddresses } from './local-nodes.ts'
 import { operatorAtPeers, ownCluster } from './operator.ts'
 import { currentTunnel, outsideTunnel } from './tunnel.ts'
 
 /** A node whose settings the command has read. */
 interface ConfiguredNode {
-  /** Tried in addition to the default addresses, if the user gave none. */
+  /** Tried in addition to the default addresses, if the user gave none and no node's data is here. */
   readonly addresses: readonly string[]
   readonly dataDir: string
 }
@@ -32,9 +31,7 @@ export async function openClient(
   return newClient({ ...config, credentials: toCredentials(operator.user), bootstrapPeers: operator.peers })
 }
 
-function defaultPeers(usual: readonly string[], others: readonly string[] = []): readonly string[] {
-  // Also try the local node's recorded addresses, because it may not listen on loopback.
-  const local = [...others, ...localAddresses()]
-  const unusual = local.filter((address) => !usual.includes(address.replace(/\/p2p\/\w+$/, '')))
+function defaultPeers(usual: readonly string[], configured: readonly string[] = []): readonly string[] {
+  const unusual = configured.filter((address) => !usual.includes(address.replace(/\/p2p\/\w+$/, '')))
   return [...new Set([...usual, ...unusual])]
 }

@@ -54,8 +54,8 @@ interface OwnCluster extends Operator {
 }
 
 /**
- * The default node and its cluster's other local nodes, if they run or host an app. Commands then use only these: they may
- * have ports of their own, while another cluster has the usual ones. Under `debros cluster tunnel`, it is the tunnel's member.
+ * The default node and its cluster's other local nodes. Commands use only these, even while they are stopped, because
+ * another cluster may have the usual ports. Under `debros cluster tunnel`, it is the tunnel's member.
  */
 export function ownCluster(): OwnCluster | undefined {
   const tunnel = currentTunnel()
@@ -64,22 +64,22 @@ export function ownCluster(): OwnCluster | undefined {
   if (found === undefined) return undefined
   const directory = dirname(found.source)
   const user = readNodeFile(join(directory, OPERATOR_FILE))
-  if (!user || !hostsApps(directory)) return runningCluster(directory, user)
+  if (!user || !hostsApps(directory)) return plainCluster(directory, user)
   const nodes = operatedNodes().filter((node) => node.user === user)
   const peers = new Set([...localAddresses().toReversed(), ...nodes.flatMap((node) => node.peers)])
   return { user, peers: [...peers], apis: [...new Set(nodes.map(({ api }) => api.origin))] }
 }
 
-/** The running nodes among `first` and those that share its operator. It has no user, because they may not ask for one. */
-function runningCluster(first: string, user: string): OwnCluster | undefined {
+/** `first` and the running nodes that share its operator. It has no user, because they may not ask for one. */
+function plainCluster(first: string, user: string): OwnCluster {
   const others = dataDirectories().filter((one) => user && readNodeFile(join(one, OPERATOR_FILE)) === user)
   const nodes = [...new Set([first, ...others])].flatMap((directory) => {
     const bound = listenerOf(directory)
     const api = bound?.port ? apiAt(bound) : null
     return api === null ? [] : { api: api.origin, peers: peerIn(directory)?.addresses ?? [] }
   })
-  if (nodes.length === 0) return undefined
-  const peers = nodes.flatMap((node) => node.peers)
+  // A node that seems stopped may run in a container, or as another user.
+  const peers = nodes.length === 0 ? (peerIn(first)?.addresses ?? []) : nodes.flatMap((node) => node.peers)
   // Loopback comes first, because other addresses need a credential.
   const local = peers.filter((peer) => /^\/(?:ip4\/127\.|ip6\/::1\/)/.test(peer))
   const ordered = new Set([...local, ...localAddresses(), ...peers])

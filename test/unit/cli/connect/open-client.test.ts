@@ -2,8 +2,12 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { DebrosError } from '../../../../src/base/index.ts'
 import { defaultApis } from '../../../../src/cli/connect/api-options.ts'
 import { openClient } from '../../../../src/cli/connect/open-client.ts'
+import { HttpClient } from '../../../../src/cli/http/client.ts'
+import { newClient } from '../../../../src/client/index.ts'
+import { debrosWith } from '../fake-io.ts'
 import { temporaryDirectory } from '../temporary-directory.ts'
 
 // So that a process id alone shows that a node runs.
@@ -29,9 +33,33 @@ async function peersWith(info: string, bootstrapPeers?: readonly string[]): Prom
   return client.config().bootstrapPeers
 }
 
-test('clients - also try a node that listens at one address only, and no other that has its address', async () => {
+test('clients - try only the node whose data is here, even if it seems to be stopped', async () => {
   const address = `/ip4/10.0.0.9/tcp/4001/p2p/${ID}`
-  expect(await peersWith(`${address}\n`)).toEqual([...USUAL, `/ip4/127.0.0.1/tcp/7001/p2p/${ID}`, address])
+  expect(await peersWith(`${address}\n`)).toEqual([`/ip4/127.0.0.1/tcp/7001/p2p/${ID}`, address])
+})
+
+test('a command for the HTTP API does not use the default ports while the node whose data is here is stopped', async () => {
+  await peersWith(`/ip4/127.0.0.1/tcp/1/p2p/${ID}\n`)
+  const stopped = new DebrosError('PEER_UNREACHABLE', 'not dialed')
+  vi.spyOn(Object.getPrototypeOf(newClient({ appName: 'a' })), 'connect').mockRejectedValue(stopped)
+  const send = vi.spyOn(HttpClient.prototype, 'send').mockRejectedValue(stopped)
+  onTestFinished(() => void vi.restoreAllMocks())
+  writeFileSync('new.sql', 'CREATE TABLE a (x);')
+  expect(await debrosWith('', ['restore', 'new.sql', '--replace'], {})).toMatchObject({
+    code: 1,
+    error: expect.stringContaining('the cluster whose data is here'),
+  })
+  expect(send).not.toHaveBeenCalled()
+})
+
+test('of the nodes in one data folder, a running one is the default', async () => {
+  await peersWith('')
+  for (const name of ['node', 'dev/node1']) {
+    mkdirSync(`data/${name}`, { recursive: true })
+    writeFileSync(`data/${name}/peer.info`, `/ip4/127.0.0.1/tcp/4011/p2p/${ID}\n`)
+  }
+  writeFileSync('data/dev/node1/api.info', `${process.pid} 127.0.0.1:5011`)
+  expect(defaultApis()).toEqual(['http://127.0.0.1:5011'])
 })
 
 test("a running node without apps is used at its own ports, also from its project's subfolder", async () => {
