@@ -81,7 +81,7 @@ export function resolveClientConfig(config: ClientConfig): ResolvedClientConfig 
   const named = config.url === undefined ? undefined : [config.url].flat().map((url) => checkUrl(url, 'url'))
   const urls = named ?? (config.bootstrapPeers ? undefined : givenUrls())
   if (urls && config.bootstrapPeers) throw invalid('give either url or bootstrapPeers, not both')
-  const given = urls ?? config.bootstrapPeers ?? defaultBootstrapPeers()
+  const given = urls ?? config.bootstrapPeers ?? namedPeers() ?? localPeers(config)
   if (!Array.isArray(given)) throw invalid('bootstrapPeers is a list of addresses')
   const bootstrapPeers = urls ?? given.map(checkAddress)
   if (bootstrapPeers.length === 0) throw invalid('a client needs the address of at least one node')
@@ -201,13 +201,27 @@ const LOCAL_PAGE_PEERS: readonly string[] = Object.freeze(
 
 /**
  * Multiaddrs of nodes: those in the variable BOOTSTRAP_PEERS, separated by commas; otherwise those that the URLs in
- * RQLITE_NODES lead to; otherwise nodes on this machine.
+ * RQLITE_NODES lead to; otherwise nodes on this machine. Throws `CLIENT_CONFIG_INVALID` if only DEBROS_URL names a cluster.
  */
 export function defaultBootstrapPeers(): readonly string[] {
+  const peers = namedPeers()
+  if (peers !== undefined || !givenUrls()) return peers ?? localPeers({})
+  throw invalid(
+    "DEBROS_URL does not tell the addresses of nodes; set BOOTSTRAP_PEERS, or unset it to use this machine's",
+  )
+}
+
+function namedPeers(): readonly string[] | undefined {
   const peers = givenPeers()
   if (peers.length > 0) return peers
   const derived = namedApis().map(({ address }) => address)
-  if (derived.length > 0) return [...new Set(derived)]
+  return derived.length > 0 ? [...new Set(derived)] : undefined
+}
+
+/** Throws for an address without a value. That is usually a variable which was to name another cluster. */
+function localPeers(config: Partial<ClientConfig>): readonly string[] {
+  const name = ['url', 'bootstrapPeers'].find((one) => one in config)
+  if (name) throw invalid(`${name} has no value; give one, or leave it out to connect locally`)
   return platform.createTcpPeer === undefined ? LOCAL_PAGE_PEERS : LOCAL_PEERS
 }
 

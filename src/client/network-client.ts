@@ -590,15 +590,11 @@ class StreamClient implements NetworkClient {
   }
 }
 
-/** A backend whose user has no token would otherwise act as itself, and nodes trust processes on their machine. */
+/** A missing key or token would otherwise give full access, because nodes trust processes on their machine. */
 function checkCredential(given: ClientCredential & Pick<ClientConfig, 'getAccessToken'>): void {
   const hasText = typeof given.apiKey === 'string' || typeof given.accessToken === 'string' // the node checks it
   if (hasText || given.getAccessToken || given.credentials) return
-  // An undefined `credentials`, like an undefined `apiKey`, is usually an optional setting.
-  const name =
-    given.credentials === undefined
-      ? ['accessToken', 'getAccessToken'].find((one) => one in given)
-      : 'credentials'
+  const name = ['apiKey', 'accessToken', 'getAccessToken', 'credentials'].find((one) => one in given)
   if (name === undefined) return
   const message = `${name} has no value; give one, or leave it out to connect without a credential`
   throw new DebrosError('CLIENT_CONFIG_INVALID', message)

@@ -56,11 +56,12 @@ function readArguments() {
 const { values, positionals } = readArguments()
 
 function connect(config: Partial<ClientConfig> = {}): NetworkClient {
+  const apiKey = process.env.DEBROS_API_KEY?.trim()
   return newClient({
     appName: 'anchat',
-    bootstrapPeers: values.peers?.split(','),
-    url: values.url?.split(','),
-    apiKey: process.env.DEBROS_API_KEY?.trim() || undefined,
+    ...(values.peers !== undefined && { bootstrapPeers: values.peers.split(',') }),
+    ...(values.url !== undefined && { url: values.url.split(',') }),
+    ...(apiKey && { apiKey }),
     ...config,
   })
 }

@@ -186,10 +186,11 @@ document.onkeydown = (event) => {
 
 async function start(wallet: Wallet, nick: string | undefined): Promise<void> {
   const query = new URLSearchParams(location.search)
+  const [bootstrapPeers, url] = [query.get('peers')?.split(','), query.get('url')?.split(',')]
   const client = newClient({
     appName: 'anchat',
-    bootstrapPeers: query.get('peers')?.split(','),
-    url: query.get('url')?.split(','),
+    ...(bootstrapPeers && { bootstrapPeers }),
+    ...(url && { url }),
     onStatus: (status) => session?.showStatus(status),
   })
   welcome.hidden = true

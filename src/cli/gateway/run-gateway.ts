@@ -38,7 +38,7 @@ export async function runGateway(
     namespace,
     bootstrapPeers,
     timeoutMs: NODES_TIMEOUT_MS,
-    apiKey,
+    ...(apiKey !== undefined && { apiKey }),
   })
   const relay = await createRelay(bootstrapPeers, logger)
   // A local caller may be a proxy, and strangers must not learn the nodes' addresses.

@@ -66,7 +66,7 @@ async function start(setup: Setup) {
   const operator = newClient({
     appName: 'default',
     bootstrapPeers,
-    credentials: username && { username, password },
+    ...(username && { credentials: { username, password } }),
   })
   onTestFinished(() => operator.disconnect())
   return { server, outside, provider, operator }

@@ -35,8 +35,28 @@ test('client defaults - arguments win over the environment, and that over nodes 
   expect(newClient(config).config()).toMatchObject({ bootstrapPeers: ['/dns4/node/tcp/1'] })
 })
 
+test('an option without a value does not mean this machine, or its full access', () => {
+  for (const name of ['url', 'bootstrapPeers', 'apiKey', 'credentials'])
+    expect(() => newClient({ appName: 'a', [name]: undefined })).toThrow(
+      expect.objectContaining({
+        code: 'CLIENT_CONFIG_INVALID',
+        message: expect.stringContaining(`${name} has no value`),
+      }),
+    )
+  const peersOf = (config) => newClient({ appName: 'a', ...config }).config().bootstrapPeers
+  const peers = ['/ip4/127.0.0.1/tcp/1']
+  expect(peersOf({ url: undefined, bootstrapPeers: peers, apiKey: undefined, accessToken: 'a' })).toEqual(
+    peers,
+  )
+  vi.stubEnv('BOOTSTRAP_PEERS', peers[0])
+  expect(peersOf({ url: undefined })).toEqual(peers)
+})
+
 test('client defaults - never mean a cluster that was not named', () => {
   const invalid = expect.objectContaining({ code: 'CLIENT_CONFIG_INVALID' })
+  vi.stubEnv('DEBROS_URL', 'http://127.0.0.1:1')
+  expect(defaultBootstrapPeers).toThrow(invalid)
+  vi.stubEnv('DEBROS_URL', '')
   vi.stubEnv('RQLITE_NODES', ':5002')
   expect(defaultBootstrapPeers).toThrow(invalid)
   vi.stubEnv('RQLITE_NODES', '')
