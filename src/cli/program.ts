@@ -2,6 +2,7 @@ import { Command } from 'commander'
 import { readBuildInfo } from './build-info.ts'
 import { addCommands } from './commands.ts'
 import { addClientOptions } from './connect/client-options.ts'
+import { checkVariables } from './connect/misspelt-variables.ts'
 import { suggestFor, targetOf } from './connect/suggested-command.ts'
 import { EXIT_FAILURE, EXIT_OK } from './exit-codes.ts'
 import type { Io } from './io.ts'
@@ -46,6 +47,7 @@ export async function run(args: readonly string[], io: Io): Promise<number> {
   if (first === 'network-cli') {
     const { addNetworkCli } = await import('./network-cli.ts')
     const program = withOutput(new Command('network-cli'))
+    program.hook('preAction', (_program, command) => checkVariables(command, io.env))
     addNetworkCli({ program, io, build, finish, run })
     // Scripts written for the original DeBros CLI expect exit code 1 for every error.
     return Math.min(EXIT_FAILURE, await parse(program, rest.length === 0 ? ['--help'] : rest))
@@ -55,6 +57,7 @@ export async function run(args: readonly string[], io: Io): Promise<number> {
     .version(build.version, '-v, --version')
     .addHelpText('after', HELP)
     .hook('preAction', async (_program, command) => {
+      checkVariables(command, io.env)
       if (lacksApi(command)) await (await import('./http/find-api.ts')).findApi(command, io)
       suggestFor(targetOf(command, io.env))
     })

@@ -197,7 +197,15 @@ describe('this tree', () => {
   })
 
   test('errors - every code that the source names exists', () => {
-    const ofCommands = ['DEBROS_URL', 'DEBROS_API_KEY', 'RQLITE_HOST', 'RQLITE_NODES']
+    const ofCommands = [
+      'DEBROS_URL',
+      'DEBROS_API_KEY',
+      'DEBROS_USER',
+      'DEBROS_DEPLOY_KEY',
+      'DEBROS_NAMESPACE',
+      'RQLITE_HOST',
+      'RQLITE_NODES',
+    ]
     const variables = new Set([...ofCommands, ...SETTING_PATHS.flatMap((path) => settingAt(path).env ?? [])])
     const named = sources.flatMap(({ path, text }) =>
       [...text.matchAll(/['`]([A-Z][A-Z\d]*(?:_[A-Z\d]+)+)['`]|^ {2}([A-Z][A-Z\d]*(?:_[A-Z\d]+)+): /gm)].map(
