@@ -93,6 +93,8 @@ export interface BranchOptions extends CallOptions {
 }
 
 export interface ClusterService {
+  /** The cluster's id. It is no secret: nothing is granted for knowing it. */
+  readonly id?: string
   /** The leader, as far as this node knows. Undefined until this node is ready. */
   leader(): LeaderAddress | undefined
   /** Whether this node has a leader, but has not caught up with it since it started. */

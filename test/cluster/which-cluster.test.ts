@@ -3,9 +3,13 @@ import { once } from 'node:events'
 import { mkdirSync, statSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { silentLogger } from '../../src/base/index.ts'
+import { runGateway } from '../../src/cli/gateway/run-gateway.ts'
 import { newClient } from '../../src/client/index.ts'
 import { RemoteNetwork } from '../../src/client/services/network-info.ts'
-import { createNode, type DebrosNode, MemoryDataDir } from '../../src/index.ts'
+import { databaseVariables } from '../../src/deploy/format/database-variables.ts'
+import { createAuthorizer, createNode, type DebrosNode, MemoryDataDir } from '../../src/index.ts'
+import { readGatewayConfig, SETTING_PATHS, settingAt } from '../../src/node/config/index.ts'
 import { debrosWith } from '../unit/cli/fake-io.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
 import { ethereumWallet } from '../wallets.ts'
@@ -94,27 +98,73 @@ test('an advertised or local API is used only if it has the id of the named clus
   expect([await placeIn(local), await placeIn(named)]).toEqual([['local'], ['restored']])
 })
 
-test('a loopback API gets the password only if a cluster of this machine advertises it', async () => {
+test('an API gets the password only after it has told the id of the named cluster', async () => {
   const passwords = []
+  let told = {}
   await using listener = createServer(({ headers }, response) => {
     passwords.push(headers.authorization)
-    response.writeHead(401).end()
+    response.writeHead(401, told).end()
   }).listen(0, '127.0.0.1')
   await once(listener, 'listening')
   const apiUrl = `http://127.0.0.1:${listener.address().port}`
   const env = { ...NAMES.BOOTSTRAP_PEERS(), DEBROS_USER: 'ann:secret' }
-  const members = vi.spyOn(RemoteNetwork.prototype, 'getPeers').mockResolvedValue([])
-  here.apis = [apiUrl]
-  expect((await debros('backup a.db', env)).error).toContain('it got no password')
-  members.mockResolvedValue([{ id: named.id, apiUrl }])
-  await debros('backup a.db', env)
-  // The connection is still to loopback.
-  const { config } = CLIENT
-  vi.spyOn(CLIENT, 'config').mockImplementation(function () {
-    return { ...config.call(this), bootstrapPeers: ['https://prod.invalid'] }
+  vi.spyOn(RemoteNetwork.prototype, 'getPeers').mockResolvedValue([{ id: named.id, apiUrl }])
+  for (const more of [{}, { RQLITE_NODES: apiUrl }])
+    expect((await debros('backup a.db', { ...env, ...more })).error).toMatch(
+      /does not tell its cluster.*--api/s,
+    )
+  told = { 'x-debros-cluster-id': (await local.cluster.status()).clusterId }
+  expect((await debros('backup a.db', env)).error).toContain(`${apiUrl} (another cluster)`)
+  expect(passwords).toEqual([undefined, undefined, undefined])
+})
+
+test('an API that demands a password is found without one', async () => {
+  const authorizer = createAuthorizer('[{ "username": "ann", "password": "secret", "perms": ["all"] }]')
+  await using node = await createNode({ dataDir: new MemoryDataDir(), http: { port: 0 }, authorizer })
+  const env = { BOOTSTRAP_PEERS: node.multiaddrs[0], DEBROS_USER: 'ann:secret' }
+  expect((await debros('backup a.db', env)).code).toBe(0)
+  const proxied = await fetch(`${named.apiUrl}/status`, { headers: { 'x-forwarded-for': '10.0.0.1' } })
+  const { clusterId } = await named.cluster.status()
+  expect([proxied.status, proxied.headers.get('x-debros-cluster-id')]).toEqual([401, clusterId])
+})
+
+test.each([
+  ['DEBROS_ULR', 'did you mean DEBROS_URL?'],
+  ['debros_url', 'did you mean DEBROS_URL?'],
+  ['DEBROS_APIKEY', 'did you mean DEBROS_API_KEY?'],
+  ['DEBROS_USR', 'did you mean DEBROS_USER?'],
+  ['DEBROS_NAMSPACE', 'did you mean --namespace?'],
+  ['DEBROS_NAMESPACE', 'did you mean --namespace?'],
+])('commands stop at the variable %s', async (name, advice) => {
+  const error = expect.stringContaining(advice)
+  for (const line of ['restore new.sql --replace', 'storage put a b', 'shell', 'network-cli query SELECT(1)'])
+    expect(await debros(line, { [name]: 'a' })).toMatchObject({ code: line.startsWith('net') ? 1 : 2, error })
+  expect(await placeIn(local)).toEqual(['local'])
+})
+
+test('other variables stop no command, nor do those that something overrides', async () => {
+  const known = [...SETTING_PATHS.flatMap((path) => settingAt(path).env ?? []), 'DEBROS_SSL', 'DEBROS_LOCK']
+  const ofApps = databaseVariables({ url: 'a', namespace: 'a', apiKey: 'a' })
+  const env = Object.fromEntries(known.flatMap((name) => (name.startsWith('DEBROS_') ? [[name, 'a']] : [])))
+  for (const [line, variables] of [
+    ['query SELECT(1)', { ...env, ...ofApps, DEBROS_ULR: '' }],
+    ['query SELECT(1)', { ...(await NAMES.DEBROS_URL()), DEBROS_URL2: 'a' }],
+    [`query SELECT(1) --peers ${named.multiaddrs[0]}`, { DEBROS_URL2: 'a' }],
+    ['query SELECT(1) --namespace shop', { DEBROS_NAMESPACE: 'shop' }],
+    ['version', { DEBROS_ULR: 'a' }],
+  ])
+    expect(await debros(line, variables)).toMatchObject({ code: 0 })
+})
+
+test('a standalone gateway does not serve this machine while DEBROS_URL names a cluster', async () => {
+  vi.stubEnv('DEBROS_URL', named.gatewayUrl)
+  const { gateway } = readGatewayConfig({ flags: { 'gateway-addr': '127.0.0.1:0' } })
+  vi.spyOn(CLIENT, 'connect').mockRejectedValue(new Error('not dialed'))
+  const components = { logger: silentLogger, build: { version: 'test' }, signal: AbortSignal.abort() }
+  await expect(runGateway(gateway, components)).rejects.toMatchObject({
+    code: 'CLIENT_CONFIG_INVALID',
+    message: expect.stringContaining('set BOOTSTRAP_PEERS'),
   })
-  await debros('backup a.db', env)
-  expect(passwords).toEqual([undefined, `Basic ${btoa('ann:secret')}`, undefined])
 })
 
 test("an API key chooses the namespace for the HTTP API too, if it is this cluster's", async () => {

@@ -42,6 +42,32 @@ export const ONE_URL_BUGS: readonly Bug[] = [
           ),
         ],
       },
+      {
+        what: 'the search for an API sends the password to each candidate',
+        edits: [
+          edit(
+            'src/cli/http/find-api.ts',
+            'connectionInit(certificates, {})',
+            'connectionInit(certificates, io.env)',
+          ),
+        ],
+        caughtBy: [
+          unit(
+            'cluster/which-cluster',
+            'an API gets the password only after it has told the id of the named cluster',
+          ),
+        ],
+      },
+      {
+        what: 'a client whose API key is undefined gets full access',
+        edits: [edit('src/client/network-client.ts', "['apiKey', 'accessToken', ", "['accessToken', ")],
+        caughtBy: [
+          unit(
+            'unit/client/config',
+            'an option without a value does not mean this machine, or its full access',
+          ),
+        ],
+      },
     ],
   },
 ]

@@ -57,7 +57,7 @@ export async function probePeers(
 }
 
 /** The host and port of a URL or a multiaddr. */
-export function placeOf(address: string): { readonly host: string; readonly port: number } | undefined {
+function placeOf(address: string): { readonly host: string; readonly port: number } | undefined {
   const [, host, port] = /^\/(?:ip[46]|dns[46]?)\/([^/]+)\/tcp\/(\d+)/.exec(address) ?? []
   if (host !== undefined) return { host, port: Number(port) }
   const url = URL.parse(address)

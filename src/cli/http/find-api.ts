@@ -1,11 +1,10 @@
 /**
  * Finds the HTTP API of the cluster that a command means, if `--api` does not give it. A cluster that is named by an address
  * for clients tells its id and its members' APIs. Those may be loopback or private addresses, which from here can lead to
- * another cluster, so an API is used only if it reports the same id.
+ * another cluster, so an API is used, and gets a password, only after it has reported the same id.
  */
 import type { Command } from 'commander'
 import { DebrosError, errorMessage } from '../../base/index.ts'
-import { isLoopbackHost, isUnspecified } from '../../node/config/index.ts'
 import { type ConnectionOptions, defaultApis, httpUrls } from '../connect/api-options.ts'
 import { connectOrFailFast } from '../connect/client-command.ts'
 import { clientConfig } from '../connect/client-options.ts'
@@ -15,7 +14,6 @@ import { namedCluster, onlyForShell } from '../connect/named-cluster.ts'
 import { openClient } from '../connect/open-client.ts'
 import { ownCluster } from '../connect/operator.ts'
 import { isExposed } from '../connect/plain-http.ts'
-import { placeOf } from '../connect/probe.ts'
 import type { Io } from '../io.ts'
 import { connectionInit } from './connection.ts'
 
@@ -64,12 +62,6 @@ async function checkKey(command: Command, io: Io): Promise<void> {
   })
 }
 
-/** Whether the URL or multiaddr leads to whichever machine uses it. */
-function isLocal(address: string): boolean {
-  const { host = '' } = placeOf(address) ?? {}
-  return isLoopbackHost(host) || isUnspecified(host) || host.endsWith('.localhost')
-}
-
 /** The URLs in `RQLITE_NODES`. A user in them signs the command in, unless it has another. */
 function apisOfVariable(command: Command, { env }: Io): readonly string[] {
   const { RQLITE_NODES: text = '' } = env
@@ -94,7 +86,7 @@ async function apisOfCluster(
   listed: readonly string[],
   io: Io,
 ): Promise<readonly string[]> {
-  const { user, userFile } = options // a --key-file of these commands is not an API key
+  const { user, userFile, ...certificates } = options // a --key-file of these commands is not an API key
   const config = clientConfig({ user, userFile, timeout: ASK_MS, allowHttp: true }, io)
   // These commands have no --allow-http, so they need other advice.
   if ([config.url ?? []].flat().some((url) => URL.canParse(String(url)) && isExposed(new URL(url))))
@@ -110,24 +102,15 @@ async function apisOfCluster(
     .flatMap(({ apiUrl }) =>
       URL.canParse(apiUrl) && !(wantsTls && isExposed(new URL(apiUrl))) ? apiUrl : [],
     )
-  const signedIn = connectionInit(options, io.env)
   // This signs in only to a verified local node, as its own operator.
-  const { user: _user, userFile: _userFile, ...certificates } = options
-  const anonymous = connectionInit(certificates, {})
-  // Anything may listen on this machine's ports, unless a cluster that runs here says that they are its own.
-  const runsHere = client.config().bootstrapPeers.every(isLocal)
-  const mayGetPassword = (url: string): boolean =>
-    listed.includes(url) || (advertised.includes(url) && (runsHere || !isLocal(url)))
+  const { fetch } = connectionInit(certificates, {})
   const problemAt = async (url: string): Promise<string | undefined> => {
     const status = `${url.replace(/\/+$/, '')}/status?key=store.cluster_id`
-    const { fetch } = mayGetPassword(url) ? signedIn : anonymous
     const response = await fetch(status, { signal: AbortSignal.timeout(ASK_MS) })
-    if (response.status === 401)
-      return mayGetPassword(url)
-        ? 'needs a user with the permission status'
-        : 'unverified, so it got no password'
-    if (!response.ok) return `status ${response.status}`
-    return (await response.json()) === clusterId ? undefined : 'another cluster'
+    if (!response.ok && response.status !== 401) return `status ${response.status}`
+    const id = response.ok ? await response.json() : response.headers.get('x-debros-cluster-id')
+    if (id === null) return 'does not tell its cluster without a password, like version 0.5.0'
+    return id === clusterId ? undefined : 'another cluster'
   }
   const local = defaultApis().filter((url) => !advertised.includes(url))
   const tried: string[] = []

@@ -130,6 +130,10 @@ export class Cluster implements ClusterService {
     return this.#components.archive
   }
 
+  get id(): string {
+    return this.#init.clusterId
+  }
+
   get ready(): boolean {
     return this.#ready && this.detached === undefined
   }

@@ -124,7 +124,12 @@ class RqliteApplication implements HttpApplication {
     const context = this.#context
     const principal = principalOf(readBasicAuth(headers.authorization))
     const verdict = authorize(context, authorizer, request.remoteAddress, principal, route.permissions)
-    if (verdict === 'refused') return authorizer === this.#remoteUsers ? notLocal(route) : notPermitted(route)
+    if (verdict === 'refused') {
+      // So that a caller can check which cluster this is before it sends a password.
+      const id = context.node()?.cluster.id
+      const told = id === undefined ? undefined : { 'x-debros-cluster-id': id }
+      return authorizer === this.#remoteUsers ? notLocal(route, told) : notPermitted(route, told)
+    }
     if (verdict === 'throttled')
       return errorReply(429, 'too many wrong passwords, try again later', { 'retry-after': '1' })
     if (!route.methods.includes(method)) return notAllowed(route, method)
@@ -229,17 +234,16 @@ function notAllowed({ path, methods }: ApiRoute, method: string): ShortReply {
   return errorReply(405, `${path} takes ${methods.join(' or ')}, not ${method}`, { allow })
 }
 
-function notLocal({ permissions }: ApiRoute): ShortReply {
+function notLocal({ permissions }: ApiRoute, headers: ShortReply['headers']): ShortReply {
   const file = permissions.includes('metrics') ? METRICS_FILE : OPERATOR_FILE
   const user = `the name and password in ${file}, in the data directory of a node`
-  return errorReply(
-    401,
-    `not authorized; callers from other machines or behind a proxy need ${user}`,
-    CHALLENGE,
-  )
+  return errorReply(401, `not authorized; callers from other machines or behind a proxy need ${user}`, {
+    ...CHALLENGE,
+    ...headers,
+  })
 }
 
-function notPermitted({ permissions }: ApiRoute): ShortReply {
+function notPermitted({ permissions }: ApiRoute, headers: ShortReply['headers']): ShortReply {
   const needed = permissions.join(' and ')
-  return errorReply(401, `not authorized; this requires a user with the permission ${needed}`)
+  return errorReply(401, `not authorized; this requires a user with the permission ${needed}`, headers)
 }
