@@ -169,6 +169,12 @@ function checkUrl(given: string | URL, name: string): string {
   return url.origin.replace(/^ws/, 'http') + url.pathname.replace(/(?:\/v1\/client)?\/*$/, '')
 }
 
+/** Throws if one of these options, which have no value, is present. That is usually a variable that is unset. */
+export function checkLeftOut(config: object, names: readonly (keyof ClientConfig)[]): void {
+  for (const name of names)
+    if (name in config) throw invalid(`${name} has no value; give one, or leave it out`)
+}
+
 function invalid(message: string): DebrosError {
   return new DebrosError('CLIENT_CONFIG_INVALID', message)
 }
@@ -218,10 +224,8 @@ function namedPeers(): readonly string[] | undefined {
   return derived.length > 0 ? [...new Set(derived)] : undefined
 }
 
-/** Throws for an address without a value. That is usually a variable which was to name another cluster. */
 function localPeers(config: Partial<ClientConfig>): readonly string[] {
-  const name = ['url', 'bootstrapPeers'].find((one) => one in config)
-  if (name) throw invalid(`${name} has no value; give one, or leave it out to connect locally`)
+  checkLeftOut(config, ['url', 'bootstrapPeers'])
   return platform.createTcpPeer === undefined ? LOCAL_PAGE_PEERS : LOCAL_PEERS
 }
 

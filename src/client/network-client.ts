@@ -41,6 +41,7 @@ import {
   type ClientConfig,
   type ClientCredential,
   type ClientStatus,
+  checkLeftOut,
   greetingOf,
   hasCredential,
   hostedConfig,
@@ -594,10 +595,7 @@ class StreamClient implements NetworkClient {
 function checkCredential(given: ClientCredential & Pick<ClientConfig, 'getAccessToken'>): void {
   const hasText = typeof given.apiKey === 'string' || typeof given.accessToken === 'string' // the node checks it
   if (hasText || given.getAccessToken || given.credentials) return
-  const name = ['apiKey', 'accessToken', 'getAccessToken', 'credentials'].find((one) => one in given)
-  if (name === undefined) return
-  const message = `${name} has no value; give one, or leave it out to connect without a credential`
-  throw new DebrosError('CLIENT_CONFIG_INVALID', message)
+  checkLeftOut(given, ['apiKey', 'accessToken', 'getAccessToken', 'credentials'])
 }
 
 function warnOfNoLeader(status: ClientStatus): void {
