@@ -16,14 +16,12 @@ export interface ClusterBackup {
 export interface RestoreOptions extends CallOptions {
   /** Overwrite existing data in the backup's namespaces. @default reject if they contain data */
   readonly replace?: boolean
-}
-
-/** A part of a backup's access data. */
-export interface AccessScope {
-  /** The namespaces whose API keys, owners, rights and limits it has. */
-  readonly namespaces: readonly string[]
-  /** Whether it has the signing keys, which are valid for the whole cluster. */
-  readonly signingKeys: boolean
+  /**
+   * What to do with another cluster's API keys, owners, rights, limits and signing keys. `import` them to recover a lost
+   * cluster, or `keep` this cluster's and take only the data. A cluster never imports from its own backups, and from
+   * another cluster only once. @default import them, but reject with `RESTORE_REFUSED` if they concern what is in use here
+   */
+  readonly access?: 'import' | 'keep' | undefined
 }
 
 export interface Restored {
@@ -36,10 +34,6 @@ export interface Restored {
    * place. They are kept when a cluster restores its own backup, so that revoked credentials stay revoked.
    */
   readonly access: 'taken' | 'kept'
-  /** The access data that was imported from another cluster. */
-  readonly imported: AccessScope
-  /** The other cluster's access data that was not imported, because this cluster or those namespaces are in use. */
-  readonly leftOut: AccessScope
   /** When the backup was made, in milliseconds since the epoch. */
   readonly timeMs: number
   /** Index of a log entry before the restore began. Point-in-time recovery can return to this index. */

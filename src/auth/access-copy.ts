@@ -5,8 +5,7 @@
  * cluster, it has expired or been revoked. So a cluster never imports access data from its own backups, and imports
  * another cluster's access data only once.
  *
- * Nor must a restore open what a cluster already has to another cluster's users. So access data is imported only for
- * namespaces that are not in use, and cluster-wide access data only if none is.
+ * Nor must a restore open what a cluster already has to another cluster's users, unless the operator asks for that.
  */
 
 import { detailsOf } from '../base/index.ts'
@@ -25,6 +24,7 @@ import {
   OWNER_COLUMNS,
   SCHEMA,
   type SystemRow,
+  VALID,
   WALLET_KEY_COLUMNS,
 } from './statements.ts'
 import type { SystemDatabase, SystemStatement } from './system-database.ts'
@@ -34,15 +34,13 @@ import { APPS_SCHEMA, LOGIN_SCHEMA } from './users/login-statements.ts'
 /** A sentinel namespace name that means the whole cluster. */
 const EVERYTHING = ''
 const ROWS_AT_ONCE = 200
-const NOBODY_HAS_LOGGED_IN =
-  'NOT EXISTS (SELECT 1 FROM wallet_keys) AND NOT EXISTS (SELECT 1 FROM refresh_tokens)'
 
 /** Records the clusters and namespaces whose access data was imported. */
 const ORIGINS_SCHEMA = `CREATE TABLE IF NOT EXISTS origins (
   cluster TEXT, for_namespace TEXT, taken INTEGER NOT NULL, PRIMARY KEY (cluster, for_namespace)
 ) STRICT, WITHOUT ROWID`
 
-/** Records the namespaces that were in use when another cluster's backup replaced their data. */
+/** Records the namespaces that got another cluster's data without its access data. */
 const USED_SCHEMA: SystemStatement = {
   sql: 'CREATE TABLE IF NOT EXISTS used_namespaces (namespace TEXT PRIMARY KEY) STRICT, WITHOUT ROWID',
   named: {},
@@ -53,7 +51,7 @@ const USED_SCHEMA: SystemStatement = {
  * Configured keys and empty grants do not count, because a gateway stores them when it starts.
  */
 const SIGNS_OF_USE = [
-  { table: 'keys', columns: 'namespace, id', where: `revoked IS NULL AND name <> '${CONFIGURED_KEY_NAME}'` },
+  { table: 'keys', columns: 'namespace, id', where: `${VALID} AND name <> '${CONFIGURED_KEY_NAME}'` },
   { table: 'owners', columns: 'namespace, owner, claimed' },
   { table: 'grants', columns: 'namespace, grantee, granted', where: "granted <> ''" },
   { table: 'refresh_tokens', columns: 'namespace' },
@@ -77,13 +75,13 @@ interface Table {
  * have to log in again.
  */
 const TABLES: Readonly<Record<string, Table>> = {
-  // Wallets' API keys are derived from the root secret, so it may only be replaced while no wallet has a key.
+  // The backup's root secret replaces this cluster's, because the API keys of its wallets are derived from it.
   secrets: {
     columns: ['secret_name', 'value', 'created'],
     returning: 'secret_name',
     // Once an operator has replaced the secrets, any backup may hold the leaked ones.
     onlyIf: `NOT EXISTS (SELECT 1 ${FROM_GENERATION})`,
-    conflict: `ON CONFLICT (secret_name) DO UPDATE SET value = excluded.value WHERE secret_name = 'root' AND ${NOBODY_HAS_LOGGED_IN}`,
+    conflict: "ON CONFLICT (secret_name) DO UPDATE SET value = excluded.value WHERE secret_name = 'root'",
   },
   used_nonces: { columns: ['nonce', 'login', 'expires'] },
   keys: {
@@ -195,11 +193,11 @@ export class AccessCopy {
 
   /**
    * Records that the import from this cluster is complete. Later restores do not repeat it, because an API key that is
-   * missing by then has expired or been revoked. `namespaces` is undefined if the import covered the whole cluster.
+   * missing by then has expired or been revoked.
    */
-  async taken({ id }: Origin, namespaces: readonly string[] | undefined, limits: CallLimits): Promise<void> {
-    const sql = `INSERT OR IGNORE INTO origins (cluster, for_namespace, taken) SELECT :id, value, ${NOW} FROM json_each(:scopes)`
-    const named = { id, scopes: JSON.stringify(namespaces ?? [EVERYTHING]) }
+  async taken({ id }: Origin, namespace: string | undefined, limits: CallLimits): Promise<void> {
+    const sql = `INSERT INTO origins (cluster, for_namespace, taken) VALUES (:id, :scope, ${NOW}) ON CONFLICT DO NOTHING`
+    const named = { id, scope: namespace ?? EVERYTHING }
     const schema = { sql: ORIGINS_SCHEMA, named: {} }
     await this.#system.write([schema, { sql, named }], limits)
   }

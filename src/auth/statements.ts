@@ -10,7 +10,7 @@ import { AUDIT_ENTRIES_MAX, ENDED_KEY_KEPT_MS, ENDED_KEYS_MAX } from './limits.t
 import type { SystemStatement } from './system-database.ts'
 
 export const NOW = `CAST(round(unixepoch('subsec') * 1000) AS INTEGER)`
-const VALID = `revoked IS NULL AND (expires IS NULL OR expires > ${NOW})`
+export const VALID = `revoked IS NULL AND (expires IS NULL OR expires > ${NOW})`
 /** A SQL condition that blocks the write if the caller's API key has been revoked since it was authorized. */
 const CALLER_IS_VALID = `(:caller IS NULL OR EXISTS (SELECT 1 FROM keys WHERE id = :caller AND ${VALID}))`
 const HAS_ROOM = `(SELECT count(*) FROM keys WHERE namespace = :namespace AND ${VALID}) < :max`

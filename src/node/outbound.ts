@@ -143,7 +143,9 @@ export class Outbound {
           const failure = results.find((result) => result.kind === 'error')
           if (failure !== undefined) throw new Error(failure.message)
         },
-        restoreAll: (source, options) => this.#components.backups.restore(source, options),
+        // This recovers a lost cluster, so its users must get back in.
+        restoreAll: (source, options) =>
+          this.#components.backups.restore(source, { ...options, access: 'import' }),
         counters,
         logger,
       },

@@ -38,7 +38,6 @@ const LIST = [_, known(`${SQL_READ} messages`)]
 /** Unlike a client, a node can run batches as a restricted caller. */
 const BATCH = [_, known(`${CALL} requestId caller!`)]
 const LOAD = [_, known(`${CALL} bytesMax isBackup`)] as const
-const REPLACE_OPTIONS = known(`${CALL} replace`)
 
 const isBytes = (given: unknown): boolean => typeof given === 'string' || given instanceof Uint8Array
 
@@ -84,8 +83,8 @@ const TABLES = {
     transferLeadership: [known(`${CALL} to`)],
     removeNode: [_, CALL_OPTIONS],
     backup: [CALL_OPTIONS],
-    restore: [_, REPLACE_OPTIONS],
-    branch: [_, _, REPLACE_OPTIONS],
+    restore: [_, known(`${CALL} replace access`)],
+    branch: [_, _, known(`${CALL} replace`)],
   } satisfies Partial<OptionsTable<ClusterService>>,
 } as const
 

@@ -3,7 +3,7 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { AccessCopy } from '../../src/auth/access-copy.ts'
-import { CONFIGURED_KEY_NAME } from '../../src/auth/index.ts'
+import { CONFIGURED_KEY_NAME, NamespaceChanges } from '../../src/auth/index.ts'
 import { createNode, MemoryDataDir } from '../../src/index.ts'
 import { RepairingKvMachine } from '../../src/kv/machine/repair.ts'
 import { KvService } from '../../src/services/index.ts'
@@ -213,7 +213,9 @@ test('cluster backup - keys that another cluster took over stay ended there, too
 const PHOTOS = { namespace: 'photos' }
 const SHOP = { namespace: 'shop' }
 const INVALID = { code: 'AUTH_INVALID' }
-const startNode = () => createNode({ dataDir: new MemoryDataDir(), http: { port: 0 } })
+const REFUSED = { code: 'RESTORE_REFUSED', outcome: 'not-applied' }
+const startNode = (options = {}) =>
+  createNode({ dataDir: new MemoryDataDir(), http: { port: 0 }, ...options })
 const authenticate = (node, credential) => node.identity.authenticate(credential, '127.0.0.1')
 
 /** A backup of a cluster that has data in `photos`, with a key for that namespace and a token for `shop`. */
@@ -226,7 +228,7 @@ async function foreignBackup() {
   return { file: await backupOf(dev), key, token: { kind: 'token', text } }
 }
 
-test("cluster backup - a cluster in use takes no other cluster's credentials for what it has", async () => {
+test("cluster backup - a cluster in use takes another cluster's credentials only if told to", async () => {
   const { file, key, token } = await foreignBackup()
   const uses = [
     (node, at) => node.database.execute(['CREATE TABLE t (v)'], at),
@@ -238,22 +240,85 @@ test("cluster backup - a cluster in use takes no other cluster's credentials for
   for (const use of uses) {
     await using prod = await startNode()
     await use(prod, PHOTOS)
-    expect(await prod.cluster.restore(once(file), { replace: true })).toMatchObject({
-      imported: { namespaces: ['shop'], signingKeys: false },
-      leftOut: { namespaces: ['photos'], signingKeys: true },
-    })
+    const restore = (options) => prod.cluster.restore(once(file), { replace: true, ...options })
+    for (const scope of [{}, PHOTOS])
+      await expect(restore(scope)).rejects.toMatchObject({
+        ...REFUSED,
+        message: expect.stringContaining('the namespace photos is in use'),
+      })
+    expect(String((await prod.storage.get(bytes('a'), PHOTOS))?.value)).not.toBe(String(bytes('dev')))
+    expect(await restore({ access: 'keep' })).toMatchObject({ access: 'kept', keys: 1 })
     for (const credential of [key, token])
       await expect(authenticate(prod, credential)).rejects.toMatchObject(INVALID)
+    expect(await restore({ access: 'import' })).toMatchObject({ access: 'taken' })
+    for (const credential of [key, token]) await authenticate(prod, credential)
   }
+})
 
+test('cluster backup - signing keys concern every namespace, and the command passes the choice on', async () => {
+  const { file, key, token } = await foreignBackup()
   await using prod = await startNode()
-  await uses[0]!(prod, SHOP)
+  await prod.database.execute(['CREATE TABLE t (v)'], { namespace: 'other' })
   const path = join(temporaryDirectory(), 'dev.tar')
   await writeFile(path, file)
-  const { out } = await debrosWith('', ['restore', path, '--api', prod.apiUrl])
-  expect(out).toMatch(/rights of photos were restored.*\nLeft out: .* of shop, .*\nLeft out: .* signing keys/)
-  await authenticate(prod, key)
+  const restore = (...args) => debrosWith('', ['restore', path, '--api', prod.apiUrl, ...args])
+  expect(await restore()).toMatchObject({
+    code: 1,
+    error: expect.stringMatching(/other is in use.*--access import.*--access keep/),
+  })
+  const misspelt = await fetch(`${prod.apiUrl}/restore?access=kep`, { method: 'POST', body: file })
+  expect(misspelt.status).toBe(400)
+  expect(await restore('--access', 'keep')).toMatchObject({ code: 0 })
+  await expect(authenticate(prod, key)).rejects.toMatchObject(INVALID)
+  // This namespace is unused, and its part of the backup has no signing keys.
+  expect((await restore('--namespace', 'shop')).out).toContain('API keys and rights were restored')
   await expect(authenticate(prod, token)).rejects.toMatchObject(INVALID)
+  expect(await restore('--replace', '--access', 'import')).toMatchObject({ code: 0 })
+  for (const credential of [key, token]) await authenticate(prod, credential)
+})
+
+test('cluster backup - deleted namespaces and expired keys are no sign of use', async () => {
+  const { file, key, token } = await foreignBackup()
+  await using node = await startNode()
+  const { text } = await node.identity.issue({ lifetimeMs: 1_000 }, SHOP)
+  for (const namespace of ['probe', 'photos']) {
+    await node.database.execute(['CREATE TABLE t (v)'], { namespace })
+    await node.storage.put(bytes('a'), bytes('1'), { namespace })
+    await node.namespaces.delete(namespace)
+  }
+  await expect(node.cluster.restore(once(file))).rejects.toMatchObject({
+    ...REFUSED,
+    message: expect.stringMatching(/photos was deleted.*--replace/),
+  })
+  await vi.waitFor(() => expect(authenticate(node, { kind: 'key', text })).rejects.toThrow(), 3_000)
+  await node.cluster.restore(once(file), { replace: true })
+  for (const credential of [key, token]) await authenticate(node, credential)
+})
+
+test("cluster backup - a deleted namespace gets nothing of another cluster's access data if told so", async () => {
+  await using dev = await startNode()
+  await using prod = await startNode()
+  for (const node of [dev, prod]) await node.storage.put(bytes('a'), bytes('1'), PHOTOS)
+  await dev.identity.issue({}, PHOTOS)
+  await prod.namespaces.delete('photos')
+  using reopen = vi.spyOn(NamespaceChanges.prototype, 'reopen')
+  await prod.cluster.restore(once(await backupOf(dev)), { replace: true, access: 'keep' })
+  expect(reopen.mock.calls.map(([name, rows]) => [name, rows])).toEqual([['photos', []]])
+})
+
+test('cluster backup - an automatic restore imports the credentials, whatever came first', async () => {
+  const { file, key, token } = await foreignBackup()
+  const directory = temporaryDirectory()
+  await writeFile(join(directory, 'lost.tar'), file)
+  const dataDir = new MemoryDataDir()
+  {
+    await using early = await startNode({ dataDir })
+    await early.identity.issue({}, PHOTOS)
+  }
+  const autoRestore = { directory, name: 'lost.tar', timeoutMs: 30_000, continueOnFailure: false }
+  await using node = await startNode({ dataDir, autoRestore })
+  await expect.poll(() => node.cluster.ready, { timeout: 10_000 }).toBe(true)
+  for (const credential of [key, token]) await authenticate(node, credential)
 })
 
 test("cluster backup - brings a signing key that is as old as the new cluster's own", async () => {
@@ -277,15 +342,17 @@ test('cluster backup - an interrupted restore does not change whether a cluster 
   )
   using _taken = vi.spyOn(AccessCopy.prototype, 'taken').mockRejectedValueOnce(new Error('no leader'))
   await expect(fresh.cluster.restore(once(file))).rejects.toMatchObject(interrupted)
-  expect((await fresh.cluster.restore(once(file))).leftOut).toEqual({ namespaces: [], signingKeys: false })
+  expect((await fresh.cluster.restore(once(file))).access).toBe('taken')
   for (const credential of [key, token]) await authenticate(fresh, credential)
 
   // This restore stops when it has emptied the only namespace.
   await using prod = await startNode()
   await prod.database.execute(['CREATE TABLE t (v)'], PHOTOS)
   using _batch = vi.spyOn(KvService.prototype, 'batch').mockRejectedValueOnce(new Error('no leader'))
-  await expect(prod.cluster.restore(once(file), { replace: true })).rejects.toMatchObject(interrupted)
-  await prod.cluster.restore(once(file))
+  const keep = { replace: true, access: 'keep' } as const
+  await expect(prod.cluster.restore(once(file), keep)).rejects.toMatchObject(interrupted)
+  await expect(prod.cluster.restore(once(file))).rejects.toMatchObject(REFUSED)
+  await prod.cluster.restore(once(file), keep)
   for (const credential of [key, token])
     await expect(authenticate(prod, credential)).rejects.toMatchObject(INVALID)
 })

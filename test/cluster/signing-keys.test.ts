@@ -201,11 +201,17 @@ test('signing keys - an older backup revives them only in a new cluster, and say
 
   await using rotatedFirst = await start()
   await rotate(rotatedFirst)
-  await run(rotatedFirst, 'restore', before)
+  await run(rotatedFirst, 'restore', '--access', 'import', before)
   await expectEnded(rotatedFirst, old)
   await expectValid(rotatedFirst, { credentials: [old.issued] })
 
   await using unaware = await start()
   expect(await run(unaware, 'restore', before)).toContain('debros key rotate-signing')
   await expectValid(unaware, old)
+
+  // A sign-in before the recovery must not lock out the lost cluster's wallets.
+  await using visited = await start()
+  await signIn(visited)
+  await run(visited, 'restore', '--access', 'import', before)
+  await expectValid(visited, old)
 })

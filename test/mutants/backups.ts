@@ -61,15 +61,15 @@ export const BACKUPS: readonly Bug[] = [
         what: "a cluster in use takes another cluster's credentials",
         edits: [
           edit(
-            'src/backup/full/restoration.ts',
-            'return name === undefined ? used.size > 0 : used.has(name)',
-            'return false',
+            'src/backup/full/cluster-backups.ts',
+            'if (met.length === 0) return',
+            'if (met.length >= 0) return',
           ),
         ],
         caughtBy: [
           unit(
             CLUSTER_TESTS,
-            "cluster backup - a cluster in use takes no other cluster's credentials for what it has",
+            "cluster backup - a cluster in use takes another cluster's credentials only if told to",
           ),
         ],
       },

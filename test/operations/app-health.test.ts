@@ -107,7 +107,7 @@ test(
     node.start()
     expect(await debros('deploy')).toContain('exit 0')
     const interim = read(await node.visit('/api'))
-    expect(await debros('restore full.tar.gz --replace --yes')).toContain('exit 0')
+    expect(await debros('restore full.tar.gz --replace --access import --yes')).toContain('exit 0')
     expect(await debros('deploy list')).toContain('awaits "debros deploy activate"')
 
     // The cluster is lost again before the activation.

@@ -11,7 +11,7 @@ import type {
   Restored,
   RestoreOptions,
 } from '../../api/index.ts'
-import type { AccessCopy } from '../../auth/index.ts'
+import type { AccessCopy, AccessRow } from '../../auth/index.ts'
 import {
   checkNamespace,
   DebrosError,
@@ -26,7 +26,7 @@ import { type Consensus, type FeatureLevel, limitsOf, type Router } from '../../
 import type { KvMachine } from '../../kv/index.ts'
 import { BACKUP_IDLE_MS, checkKnown, LentChunks, type Stores } from '../../services/index.ts'
 import type { SqlMachine } from '../../sql/index.ts'
-import { BACKUP_VERSION, openBackup, openLayers, writeBackup } from '../format/index.ts'
+import { BACKUP_VERSION, type OpenedBackup, openBackup, openLayers, writeBackup } from '../format/index.ts'
 import { withStagingFile, writeDurably } from '../stores/staging.ts'
 import { type CaptureComponents, capture } from './capture.ts'
 import { planRestore, type RestorePlan } from './plan.ts'
@@ -118,6 +118,8 @@ export class ClusterBackups {
   /** See {@link ClusterService.restore}. */
   async restore(source: AsyncIterable<Uint8Array>, options: RestoreOptions = {}): Promise<Restored> {
     if (options.namespace !== undefined) checkNamespace(options.namespace)
+    if (![undefined, 'import', 'keep'].includes(options.access))
+      throw new DebrosError('REQUEST_INVALID', 'access must be "import" or "keep"')
     if (this.#isRestoring) throw busy('another backup is being restored through this node')
     this.#isRestoring = true
     const { stagingDirectory } = this.#init
@@ -138,7 +140,7 @@ export class ClusterBackups {
 
   async #restoreFile(
     path: string,
-    { namespace, replace = false, signal, ...options }: RestoreOptions,
+    { namespace, replace = false, access: choice, signal, ...options }: RestoreOptions,
   ): Promise<Restored> {
     const { logger, database, featureLevel } = this.#components
     const open = () => openBackup(createReadStream(path))
@@ -155,13 +157,18 @@ export class ClusterBackups {
         "restoring this backup's deployments",
       )
     const beforeIndex = await this.#catchUp({ ...options, signal })
+    // The checks below read this node's state.
+    await this.#components.kept.catchUp(limitsOf({ ...options, signal }))
     if (!replace) await this.#checkEmpty(plan)
+    const foreign = await this.#foreignRows(plan, about)
+    if (choice === undefined && foreign.length > 0) await this.#checkUnused(plan, foreign)
     signal?.throwIfAborted()
     const startedMs = performance.now()
     const restoration = new Restoration(this.#components, {
       plan,
       signal,
-      listFilled: () => this.#listFilled(),
+      foreign,
+      keepsAccess: choice === 'keep',
     })
     const from = { cluster: about.cluster.id, made: new Date(about.timeMs).toISOString() }
     try {
@@ -176,41 +183,73 @@ export class ClusterBackups {
       )
       throw interrupted(done, error)
     }
-    const { keys, messages, access, imported, leftOut } = restoration
+    const { keys, messages, access } = restoration
     const namespaces = [...plan.namespaces.keys()].sort()
     const took = formatDuration(Math.round(performance.now() - startedMs))
     logger.info({ ...from, namespaces: namespaces.length, keys, messages, access, took }, 'restored a backup')
-    if (leftOut.signingKeys || leftOut.namespaces.length > 0)
-      logger.info(
-        { ...from, namespaces: leftOut.namespaces.length, signingKeys: leftOut.signingKeys },
-        "left out another cluster's access data, because this cluster is in use",
-      )
-    if (imported.signingKeys)
+    if (access === 'taken' && foreign.some(({ table }) => table === 'secrets'))
       logger.warn(
         from,
         'if the signing keys were replaced after this backup, run "debros key rotate-signing" again',
       )
-    return { namespaces, keys, messages, access, imported, leftOut, timeMs: about.timeMs, beforeIndex }
+    return { namespaces, keys, messages, access, timeMs: about.timeMs, beforeIndex }
   }
 
   async #checkEmpty({ namespaces }: RestorePlan): Promise<void> {
+    const deleted = [...namespaces.keys()].filter((name) => this.#isDeleted(name))
     const filled = await this.#filledAmong(namespaces.keys())
-    if (filled.length === 0) return
-    const message = `${describe(filled)} here, which would be replaced. Nothing was changed`
+    if (filled.length > 0) {
+      const message = `${describe(filled, 'has', 'have')} data here, which would be replaced. Nothing was changed`
+      throw new DebrosError('RESTORE_REFUSED', message)
+    }
+    if (deleted.length > 0) {
+      const message = `${describe(deleted, 'was', 'were')} deleted here. Nothing was changed. To undo the deletion, restore with --replace (the option "replace" in the API)`
+      throw new DebrosError('RESTORE_REFUSED', message)
+    }
+  }
+
+  /** The access data that is new to this cluster, except that of namespaces which stay deleted. */
+  async #foreignRows(plan: RestorePlan, { cluster }: OpenedBackup['about']): Promise<readonly AccessRow[]> {
+    const isForeign = await this.#components.access.foreignTo(cluster)
+    return plan.access.filter((one) => {
+      const name = namespaceOf(one)
+      return isForeign(name) && (name === undefined || plan.namespaces.has(name) || !this.#isDeleted(name))
+    })
+  }
+
+  /**
+   * Rejects if another cluster's access data concerns anything in use. A recovery needs that data, and a copy from
+   * development to production must not bring it. Only the operator knows which of the two this is.
+   */
+  async #checkUnused(plan: RestorePlan, foreign: readonly AccessRow[]): Promise<void> {
+    const { sql, kv, access } = this.#components
+    const databases = (await sql.stats()).namespaces.map(({ name }) => name)
+    const stored = new Set([...databases, ...(await kv.sizes(false)).keys()].filter(isNamespace))
+    const used = new Set([...(await this.#filledAmong(stored)), ...(await access.inUse(plan.access))])
+    const concerned = new Set(foreign.map(namespaceOf))
+    const met = [...used].filter((name) => concerned.has(undefined) || concerned.has(name))
+    if (met.length === 0) return
+    const names = met.filter(isNamespace)
+    const what =
+      names.length > 0
+        ? `${describe(names, 'is', 'are')} in use here`
+        : "this cluster is in use: it has replaced its signing keys, or revoked a wallet's API key"
+    const message =
+      `the backup has another cluster's API keys, rights, limits or signing keys, and ${what}. Nothing was changed. ` +
+      'To recover a lost cluster and let its users in, restore with --access import. ' +
+      'To take only the data, restore with --access keep (the option "access" in the API)'
     throw new DebrosError('RESTORE_REFUSED', message)
   }
 
-  async #listFilled(): Promise<readonly string[]> {
-    const { sql, kv } = this.#components
-    const databases = (await sql.stats()).namespaces.map(({ name }) => name)
-    const names = [...databases, ...(await kv.sizes(false)).keys()]
-    return await this.#filledAmong(new Set(names.filter(isNamespace)))
+  #isDeleted(namespace: string): boolean {
+    return this.#components.namespaceChanges.deletedMs(namespace) !== undefined
   }
 
   async #filledAmong(namespaces: Iterable<string>): Promise<readonly string[]> {
     const { sql, storage, kept } = this.#components
     const filled: string[] = []
     for (const namespace of namespaces) {
+      if (this.#isDeleted(namespace)) continue
       const isFilled =
         kept.pages.topics(namespace).length > 0 ||
         (await storage.list({ namespace, keysOnly: true, limit: 1 })).entries.length > 0 ||
@@ -229,10 +268,18 @@ async function hasTables(sql: Pick<SqlMachine, 'stats' | 'query'>, namespace: st
   return result?.kind !== 'rows' || result.values.length > 0
 }
 
-function describe(filled: readonly string[]): string {
-  const names = filled.toSorted().slice(0, NAMES_MAX).join(', ')
-  const more = filled.length > NAMES_MAX ? ` and ${filled.length - NAMES_MAX} more` : ''
-  return filled.length === 1 ? `the namespace ${names} has data` : `the namespaces ${names}${more} have data`
+/** Undefined for a row that concerns the whole cluster, such as a signing key or a default limit. */
+function namespaceOf({ row: { namespace } }: AccessRow): string | undefined {
+  return typeof namespace === 'string' && isNamespace(namespace) ? namespace : undefined
+}
+
+/** Names the namespaces, followed by the singular or plural verb. */
+function describe(namespaces: readonly string[], singular: string, plural: string): string {
+  const names = namespaces.toSorted().slice(0, NAMES_MAX).join(', ')
+  const more = namespaces.length > NAMES_MAX ? ` and ${namespaces.length - NAMES_MAX} more` : ''
+  return namespaces.length === 1
+    ? `the namespace ${names} ${singular}`
+    : `the namespaces ${names}${more} ${plural}`
 }
 
 function busy(why: string): DebrosError {

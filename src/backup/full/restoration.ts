@@ -3,9 +3,9 @@
  * and topics.
  */
 import { MAINTAINER } from '../../api/access/index.ts'
-import type { AccessScope, CallOptions, DatabaseService, StorageService } from '../../api/index.ts'
+import type { CallOptions, DatabaseService, StorageService } from '../../api/index.ts'
 import type { AccessCopy, AccessRow, NamespaceChanges } from '../../auth/index.ts'
-import { DebrosError, isNamespace } from '../../base/index.ts'
+import { DebrosError } from '../../base/index.ts'
 import type { CallLimits } from '../../cluster/index.ts'
 import { logName } from '../../feeds/index.ts'
 import type { KvOperation } from '../../kv/operations/index.ts'
@@ -46,15 +46,18 @@ export interface RestorationComponents {
 interface RestorationInit {
   readonly plan: RestorePlan
   readonly signal: AbortSignal | undefined
-  /** Lists all of this cluster's namespaces that have data. */
-  readonly listFilled: () => Promise<readonly string[]>
+  /** The rows of the plan's access data that are new to this cluster. */
+  readonly foreign: readonly AccessRow[]
+  /** Whether to leave those rows out. */
+  readonly keepsAccess: boolean
 }
 
 export class Restoration {
   readonly #components: RestorationComponents
   readonly #plan: RestorePlan
   readonly #limits: CallLimits
-  readonly #listFilled: RestorationInit['listFilled']
+  readonly #foreign: readonly AccessRow[]
+  readonly #keepsAccess: boolean
   /**
    * The data for translating each topic's old cursors, by namespace and topic. It is held until the topic's messages
    * are restored, because a backup lists all topics before any messages.
@@ -66,13 +69,12 @@ export class Restoration {
   keys = 0
   messages = 0
   access: 'taken' | 'kept' = 'kept'
-  imported = scopeOf([])
-  leftOut = scopeOf([])
 
-  constructor(components: RestorationComponents, { plan, signal, listFilled }: RestorationInit) {
+  constructor(components: RestorationComponents, { plan, signal, foreign, keepsAccess }: RestorationInit) {
     this.#components = components
     this.#plan = plan
-    this.#listFilled = listFilled
+    this.#foreign = foreign
+    this.#keepsAccess = keepsAccess
     this.#limits = { timeoutMs: WRITE_TIMEOUT_MS, signal }
   }
 
@@ -119,33 +121,19 @@ export class Restoration {
   }
 
   async #restoreAccess(cluster: Parameters<AccessCopy['foreignTo']>[0], namespace: string | undefined) {
-    const { access, namespaceChanges, kept } = this.#components
-    const isDeleted = (name: unknown): boolean => namespaceChanges.deletedMs(String(name)) !== undefined
-    for (const name of [...this.#plan.namespaces.keys()].filter(isDeleted)) {
+    const { access, namespaceChanges } = this.#components
+    const names = [...this.#plan.namespaces.keys()]
+    const leftOut = new Set(this.#keepsAccess ? this.#foreign : [])
+    if (leftOut.size > 0) await access.noteInUse(names, this.#limits)
+    const rows = this.#plan.access.filter((one) => !leftOut.has(one))
+    for (const name of names.filter((one) => namespaceChanges.deletedMs(one) !== undefined)) {
       this.isBegun = true
-      await namespaceChanges.reopen(name, this.#plan.access, this.#limits)
+      await namespaceChanges.reopen(name, rows, this.#limits)
     }
-    const isForeign = await access.foreignTo(cluster)
-    const foreign = this.#plan.access.filter(
-      (one) => !isDeleted(one.row.namespace ?? '') && isForeign(namespaceOf(one)),
-    )
-    if (foreign.length === 0) return
-    await kept.catchUp(this.#limits)
-    const used = new Set([...(await this.#listFilled()), ...(await access.inUse(this.#plan.access))])
-    const isLeftOut = (one: AccessRow): boolean => {
-      const name = namespaceOf(one)
-      return name === undefined ? used.size > 0 : used.has(name)
-    }
-    const rows = foreign.filter((one) => !isLeftOut(one))
-    this.imported = scopeOf(rows)
-    this.leftOut = scopeOf(foreign.filter(isLeftOut))
-    const replaced = [...this.#plan.namespaces.keys()].filter((name) => used.has(name))
-    if (replaced.length > 0) await access.noteInUse(replaced, this.#limits)
-    if (rows.length === 0) return
+    if (this.#keepsAccess || this.#foreign.length === 0) return
     this.isBegun = true
-    await access.add(rows, this.#limits)
-    const isWhole = namespace === undefined && used.size === 0
-    await access.taken(cluster, isWhole ? undefined : this.imported.namespaces, this.#limits)
+    await access.add(this.#foreign, this.#limits)
+    await access.taken(cluster, namespace, this.#limits)
     this.access = 'taken'
     this.done.push('API keys and rights')
   }
@@ -210,18 +198,6 @@ export class Restoration {
       count++
     }
     await write()
-  }
-}
-
-/** Undefined for a row that concerns the whole cluster, such as a signing key or a default limit. */
-function namespaceOf({ row: { namespace } }: AccessRow): string | undefined {
-  return typeof namespace === 'string' && isNamespace(namespace) ? namespace : undefined
-}
-
-function scopeOf(rows: readonly AccessRow[]): AccessScope {
-  return {
-    namespaces: [...new Set(rows.flatMap((one) => namespaceOf(one) ?? []))].sort(),
-    signingKeys: rows.some(({ table }) => table === 'secrets'),
   }
 }
 

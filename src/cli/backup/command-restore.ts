@@ -29,13 +29,13 @@ import { loadFile } from './load-file.ts'
 import type { PitrOptions } from './restore-archive.ts'
 import { atOption, parseIndex, REVIVES } from './restore-point.ts'
 
-/** The most namespaces to name, because each wallet may have one. */
-const NAMES_MAX = 20
-
 const RESTORE_HELP = `
 A cluster backup replaces the namespaces it contains and leaves the others unchanged. A SQLite file replaces one
 database. A SQL dump runs against the existing tables; --replace drops them first. Any restore revives the ended
 sessions, deleted accounts and old passwords that an app had stored.
+
+Another cluster's backup also has its API keys, rights and signing keys. If this cluster is already in use, choose:
+--access import recovers a lost cluster and lets its users in, and --access keep takes only the data.
 
 Point-in-time recovery (--at, --before) needs no file: every node archives the last few days. --before takes a log
 index from "debros history".
@@ -57,6 +57,7 @@ const UNDROPPABLE_ADVICE =
   'undersize blobs in "v_node", run UPDATE v_node SET data=zeroblob(1228), and retry.'
 
 interface RestoreOptions extends ApiOptions, PitrOptions, Pick<BackupCall, 'skipEntry'> {
+  readonly access?: 'import' | 'keep'
   readonly keyFile?: string
   readonly listTimelines?: boolean
 }
@@ -84,6 +85,12 @@ export function addRestoreCommand({ program, io, finish }: CommandContext): void
     .option('--as <name>', 'with --at or --before: restore into this namespace and keep the original')
     .option('--yes', 'with --at or --before: replace data without confirmation')
     .option('--replace', 'overwrite existing data')
+    .addOption(
+      new Option(
+        '--access <choice>',
+        "import another cluster's API keys and rights, or keep only this cluster's",
+      ).choices(['import', 'keep']),
+    )
     .option(
       '--namespace <name>',
       'the namespace to restore from a cluster backup, or the target namespace of a database',
@@ -115,7 +122,12 @@ export function addRestoreCommand({ program, io, finish }: CommandContext): void
         // Imported lazily, because it pulls in all of a node's modules.
         const { restoreFromArchive } = await import('./restore-archive.ts')
         const restoreFile = async (path: string, { replace }: { readonly replace: boolean }) => {
-          const restored = await sendBackup(call, path, { replace }, io)
+          const restored = await sendBackup(
+            call,
+            path,
+            { replace, ...(options.access && { access: options.access }) },
+            io,
+          )
           // Only an off-site archive can be another cluster's, and --as copies no access data.
           if (from !== undefined && as === undefined) io.out(describeAccess(restored, 'the restore point'))
           return Number(restored.beforeIndex)
@@ -160,30 +172,10 @@ async function restoreAll(call: BackupCall, file: string, options: RestoreOption
   if ((about.namespace ?? options.namespace) === undefined) io.out(adviseOnActivation())
 }
 
-/** Says which of the backup's access data a restore imported, and which it left out. */
-function describeAccess(restored: Readonly<Record<string, unknown>>, when: string): string {
-  // Nodes of 0.5.0 report neither part, and import everything or nothing.
-  const { imported = { signingKeys: restored.access === 'taken' }, leftOut = {} } = restored
-  const [taken, left] = [asObject(imported), asObject(leftOut)]
-  const [takenFor, leftFor] = [namesIn(taken), namesIn(left)]
-  const lines = [
-    restored.access === 'taken'
-      ? `API keys and rights${takenFor && ` of ${takenFor}`} were restored as of ${when}. Repeat any later revocations ("${suggestedCommand('key list')}").`
-      : 'API keys and rights in this cluster are unchanged: revocations still apply.',
-    taken.signingKeys &&
-      `The signing keys were restored too. If you replaced them since, run "${suggestedCommand('key rotate-signing')}" again.`,
-    leftFor &&
-      `Left out: the other cluster's API keys, owners, rights and limits of ${leftFor}, already in use here. To give access, use "${suggestedCommand('key issue')}".`,
-    left.signingKeys &&
-      "Left out: the other cluster's signing keys, because this cluster is in use. Its access tokens and its wallets' API keys do not work here.",
-  ]
-  return lines.filter(Boolean).join('\n')
-}
-
-function namesIn({ namespaces }: Readonly<Record<string, unknown>>): string {
-  const names = asArray(namespaces)
-  const more = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more` : ''
-  return names.slice(0, NAMES_MAX).join(', ') + more
+function describeAccess({ access }: Readonly<Record<string, unknown>>, when: string): string {
+  return access === 'taken'
+    ? `API keys and rights were restored as of ${when}. Repeat any later revocations ("${suggestedCommand('key list')}"). If you replaced the signing keys since, a new cluster has the old ones: run "${suggestedCommand('key rotate-signing')}".`
+    : 'API keys and rights in this cluster are unchanged: revocations still apply.'
 }
 
 async function opened(file: string, keyFile: string | undefined) {
@@ -194,7 +186,12 @@ async function opened(file: string, keyFile: string | undefined) {
 async function sendBackup(
   { endpoint, signal }: BackupCall,
   file: string,
-  { replace = false, namespace, keyFile }: Pick<RestoreOptions, 'replace' | 'namespace' | 'keyFile'>,
+  {
+    replace = false,
+    access,
+    namespace,
+    keyFile,
+  }: Pick<RestoreOptions, 'replace' | 'access' | 'namespace' | 'keyFile'>,
   io: Io,
 ): Promise<Readonly<Record<string, unknown>>> {
   const chunks = async function* () {
@@ -204,6 +201,7 @@ async function sendBackup(
   const query = {
     ...(endpoint.canBeRedirected && { redirect: '' }),
     ...(replace && { replace: '' }),
+    ...(access !== undefined && { access }),
     ...(namespace !== undefined && { namespace }),
   }
   const headers = { 'Content-Type': 'application/x-tar' }
@@ -220,7 +218,12 @@ async function sendBackup(
     const hint = `. Save the data with "${suggestedCommand('backup --all FILE')}", then use --replace to overwrite it`
     throw requestFailed(reason.includes('would be replaced') ? reason + hint : reason)
   }
-  return asObject(await readJson(response))
+  const restored = asObject(await readJson(response))
+  if (access === 'keep' && restored.access === 'taken')
+    throw requestFailed(
+      `the data was restored, but the node is too old for --access keep, and imported the other cluster's access data too. Revoke its API keys and rights, upgrade, and run "${suggestedCommand('key rotate-signing')}"`,
+    )
+  return restored
 }
 
 /** Returns whether the file was imported. */

@@ -275,7 +275,7 @@ export class Machine {
 
   /** Restores into a cluster without data, and records that in the same script. */
   async restore(record: MachineRecord): Promise<void> {
-    const from = `--from ${CONFIGS}/backup.json --key-file ${SECRET}`
+    const from = `--from ${CONFIGS}/backup.json --key-file ${SECRET} --access import`
     const script = `${DEBROS} restore ${from}\n${WRITE_RECORD}`
     const { code, output } = await this.ssh.try(script, { args: [JSON.stringify(record)], env: this.#env })
     if (code === 0) return

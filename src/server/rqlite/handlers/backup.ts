@@ -3,7 +3,13 @@
 import { pipeline, Readable } from 'node:stream'
 import { createGzip } from 'node:zlib'
 import type { Authenticated } from '../../../api/access/index.ts'
-import type { ArchiveService, BackupOptions, CallOptions, LoadOptions } from '../../../api/index.ts'
+import type {
+  ArchiveService,
+  BackupOptions,
+  CallOptions,
+  LoadOptions,
+  RestoreOptions,
+} from '../../../api/index.ts'
 import { checkNotFuture, NEWEST_MS, parseTime } from '../../../backup/format/index.ts'
 import { DebrosError, errorMessage } from '../../../base/index.ts'
 import { BodyRefused, emptyReply, errorReply, type HttpReply, jsonReply } from '../../http/index.ts'
@@ -176,7 +182,8 @@ export async function handleClusterRestore(context: RequestContext): Promise<Htt
   const redirect = await redirectRequest(context, node)
   if (redirect !== undefined) return redirect
   try {
-    const options = { ...optionsOf(context), replace: parameters.has('replace') }
+    const access = parameters.get('access') as RestoreOptions['access'] // the restore validates it
+    const options = { ...optionsOf(context), replace: parameters.has('replace'), access }
     const { timeMs, ...restored } = await node.cluster.restore(body.stream(Number.POSITIVE_INFINITY), options)
     const document = { ...restored, time: new Date(timeMs).toISOString() }
     return { status: 200, type: 'json', body: `${JSON.stringify(document)}\n`, mustBeSent: true }
