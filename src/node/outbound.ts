@@ -26,12 +26,14 @@ import {
   declareChangeCounters,
   openChangeEndpoint,
 } from '../feeds/index.ts'
+import type { KvMachine } from '../kv/index.ts'
 import { type ChangePage, createSqlScratch, type SqlMachine } from '../sql/index.ts'
 import { BackupStandIn } from './backup-stand-in.ts'
 
 interface OutboundComponents {
   readonly consensus: Consensus
   readonly sql: SqlMachine
+  readonly kv: Pick<KvMachine, 'sizes'>
   readonly database: Pick<DatabaseService, 'backup' | 'load'>
   readonly dbAppliedIndex: () => number
   /** Backs up and restores the whole cluster. */
@@ -124,20 +126,23 @@ export class Outbound {
   }
 
   /**
-   * Restores a backup if this node is configured to and the database is empty. Call this once a leader is
+   * Restores a backup if this node is configured to and the cluster is empty. Call this once a leader is
    * known and everything committed is applied here. Rejects with `AUTO_RESTORE_FAILED`.
    */
   async restore(signal: AbortSignal): Promise<void> {
     const { autoRestore, stagingDirectory } = this.#init
     if (autoRestore === undefined) return
-    const { consensus, sql, database, counters, logger, proxy } = this.#components
+    const { consensus, sql, kv, database, counters, logger, proxy } = this.#components
     const store = openStore(autoRestore, { stagingDirectory, proxy })
     await restoreOnce(
       {
         store,
         isLeader: () => consensus.isLeader,
         hasData: async () =>
-          (await sql.stats()).namespaces.some(({ name, sizeBytes }) => isNamespace(name) && sizeBytes > 0),
+          (await sql.stats()).namespaces.some(({ name, sizeBytes }) => isNamespace(name) && sizeBytes > 0) ||
+          [...(await kv.sizes(false))].some(
+            ([name, { keys, topics }]) => isNamespace(name) && keys + topics > 0,
+          ),
         load: async (source, options) => {
           const { results } = await database.load(source, options)
           const failure = results.find((result) => result.kind === 'error')

@@ -321,6 +321,22 @@ test('cluster backup - an automatic restore imports the credentials, whatever ca
   for (const credential of [key, token]) await authenticate(node, credential)
 })
 
+test('cluster backup - an automatic restore is not repeated in a cluster that has only keys', async () => {
+  const directory = temporaryDirectory()
+  await writeFile(join(directory, 'lost.tar'), (await foreignBackup()).file)
+  const autoRestore = { directory, name: 'lost.tar', timeoutMs: 30_000, continueOnFailure: false }
+  const dataDir = new MemoryDataDir()
+  for (const [found, value] of [
+    ['dev', 'new'],
+    ['new', 'newer'],
+  ]) {
+    await using node = await startNode({ dataDir, autoRestore })
+    await expect.poll(() => node.cluster.ready, { timeout: 10_000 }).toBe(true)
+    expect(new TextDecoder().decode((await node.storage.get(bytes('a'), PHOTOS))?.value)).toBe(found)
+    await node.storage.put(bytes('a'), bytes(value), PHOTOS)
+  }
+})
+
 test("cluster backup - brings a signing key that is as old as the new cluster's own", async () => {
   using _clock = vi.spyOn(Date, 'now').mockReturnValue(Date.now())
   const { file, token } = await foreignBackup()

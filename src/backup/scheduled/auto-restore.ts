@@ -42,7 +42,7 @@ const ANY_SIZE = { bytesMax: Number.POSITIVE_INFINITY }
 type Source = AsyncIterable<Uint8Array>
 
 interface AutoRestoreComponents {
-  /** Whether any database contains data, as far as this node has applied the log. */
+  /** Whether any namespace has a database, keys or topics, as far as this node has applied the log. */
   readonly hasData: () => Promise<boolean>
   readonly isLeader: () => boolean
   /** Replaces the database on all nodes. */
