@@ -33,14 +33,13 @@ export const BUILDS: readonly Bug[] = [
       },
       {
         what: "a dump's search index keeps rowids that now belong to other rows",
-        edits: [
-          edit(
-            'src/sql/dump/inspect-text.ts',
-            'if (indexes.length === 0) return',
-            'if (indexes.length >= 0) return',
+        edits: [edit('src/sql/dump/renumbered-rows.ts', 'tables.every(', 'tables.some(')],
+        caughtBy: [
+          unit(
+            'unit/sql/dump/renumbered-rows',
+            'is rejected if its index has the rowids of an unrelated table',
           ),
         ],
-        caughtBy: [unit('unit/sql/dump/renumbered-rows', 'never adds rows to an index of only some')],
       },
       {
         what: 'old data is raised while a member that may not support the level is down',

@@ -17,7 +17,7 @@ import { monotonicMs } from '../sqlite/execution-guard.ts'
 import { analyzeSql } from '../text/sql-filter.ts'
 import { virtualTable } from './dump-schema.ts'
 import { describeMissingFeatures, type FailedStatement } from './load-checks.ts'
-import { repairOf, type SuspectIndex, suspectIndexes } from './renumbered-rows.ts'
+import { checkIndex, type SuspectIndex, suspectIndexes } from './renumbered-rows.ts'
 
 /** The table in which libSQL describes its vector indexes. */
 const VECTOR_METADATA = 'libsql_vector_meta_shadow'
@@ -62,7 +62,7 @@ export function isPlainText(text: Uint8Array): boolean {
 type Open = (file: BlockFile) => SqliteSession
 
 /**
- * Inspects and, if necessary, rewrites a SQL script. Throws `LOAD_INVALID` if it would leave an index pointing at other
+ * Inspects and, if necessary, rewrites a SQL script. Throws `LOAD_INVALID` if it could leave an index pointing at other
  * rows, unless `trustsIndexes` is set.
  */
 export function inspectText(text: BlockFile, open: Open, trustsIndexes: boolean): InspectedText {
@@ -85,12 +85,12 @@ export function inspectText(text: BlockFile, open: Open, trustsIndexes: boolean)
   }
   const refusal = skeleton.missingFeatures()
   if (other !== undefined && refusal === undefined && !trustsIndexes)
-    appendRepairs(other, skeleton.suspectIndexes(dump), open)
+    checkIndexes(other, skeleton.suspectIndexes(dump), open)
   return { text: other ?? text, refusal }
 }
 
-/** Tries the script in an empty database, and adds the statements that make these indexes match their tables again. */
-function appendRepairs(text: BlockFile, indexes: readonly SuspectIndex[], open: Open): void {
+/** Tries the script in an empty database, and throws unless these indexes match their tables there. */
+function checkIndexes(text: BlockFile, indexes: readonly SuspectIndex[], open: Open): void {
   if (indexes.length === 0) return
   const file = text.newTemporary()
   const atMs = monotonicMs() + TRIAL_MS
@@ -108,11 +108,7 @@ function appendRepairs(text: BlockFile, indexes: readonly SuspectIndex[], open: 
     )
   // A new connection, because virtual tables have cached what their shadow tables had at first.
   const { connection } = open(file)
-  for (const index of indexes) {
-    const repair = repairOf(connection, index)
-    // The empty comment closes one that the script has left open.
-    if (repair !== undefined) text.write(Buffer.from(`\n/**/;${repair};`), text.size)
-  }
+  for (const index of indexes) checkIndex(connection, index)
 }
 
 function headOf(tokens: SqlTokens): string[] {

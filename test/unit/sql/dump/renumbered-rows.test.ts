@@ -75,33 +75,46 @@ describe('a dump without rowids', () => {
     index('fts5(body, content=notes, columnsize=0)'),
     index('fts4(body, content="notes")'),
     VIEW + index('fts5(body, content=texts, content_rowid=n)'),
-  ])('has its index rebuilt: %s', (made) => {
-    expect(found(`${shellDump(NOTES + GAP + made)}/* left open`)).toEqual(RIGHT)
-  })
-
-  test.for([
     index("fts5(body, content='')"),
-    index("fts5(body, content='', columnsize=0)"),
     index("fts5(body, content='')") + TRIGGER,
     index('fts4(body, content="")') + TRIGGER,
     index('fts5(body)') + TRIGGER,
     index('fts5(body)'),
-  ])('is rejected if it had a gap, and its index cannot be rebuilt: %s', (made) => {
+  ])('is rejected if it had a gap: %s', (made) => {
     expect(() => found(shellDump(NOTES + GAP + made))).toThrow(REJECTED)
     expect(found(shellDump(NOTES + GAP + made, { preservesRowids: true }))).toEqual(RIGHT)
     expect(found(shellDump(NOTES + made))).toEqual(RIGHT)
   })
 
-  test('never adds rows to an index of only some', () => {
-    const made = index('fts5(body, content=notes)', "body = 'public'")
-    expect(() => found(shellDump(NOTES + GAP + made))).toThrow(REJECTED)
-    expect(found(shellDump(NOTES + made))).toEqual(['', 'public'])
+  const LAST = "INSERT INTO notes VALUES ('bob', 'draft');"
+  const CONTENTLESS = "fts5(body, content='')"
+
+  test.for(
+    Object.entries({
+      'leaves out some text': `${index('fts5(body, content=notes)', "body <> 'secret'")}
+      INSERT INTO words (rowid, body) VALUES (2, '');`,
+      'has only some rows': LAST + index(CONTENTLESS, 'rowid IN (2, 3)') + GAP,
+      'has only some rows, and its own content': LAST + index('fts5(body)', 'rowid IN (2, 3)') + GAP,
+      'has a deleted row in place of a new one': index('fts5(body, content=notes)') + LAST + GAP,
+      'cannot list its rows': GAP + index("fts5(body, content='', columnsize=0)"),
+    }),
+  )('is rejected if its index %s', ([, made]) => {
+    expect(() => found(shellDump(NOTES + made))).toThrow(REJECTED)
   })
 
-  test('loads a full-text table that refers to nothing', () => {
-    const made =
-      "CREATE VIRTUAL TABLE words USING fts5(body); INSERT INTO words (rowid, body) VALUES (9, 'other');"
-    expect(found(shellDump(NOTES + made))).toEqual(['', ''])
+  test.for([
+    index(CONTENTLESS, '0'),
+    "CREATE VIRTUAL TABLE words USING fts5(id UNINDEXED, body); INSERT INTO words (rowid, body) VALUES (9, 'other');",
+    `CREATE VIRTUAL TABLE words USING ${CONTENTLESS};
+      CREATE TRIGGER added AFTER INSERT ON users BEGIN INSERT INTO words (rowid, body) VALUES (new.id, 'other'); END;
+      INSERT INTO users VALUES (9);`,
+  ])('is loaded if its index refers to no renumbered row: %s', (made) => {
+    expect(found(shellDump(NOTES + GAP + made))).toEqual(['', ''])
+  })
+
+  test('is rejected if its index has the rowids of an unrelated table', () => {
+    const tags = "CREATE TABLE tags (name); INSERT INTO tags VALUES ('a'), ('b'), ('c');"
+    expect(() => found(shellDump(NOTES + index(CONTENTLESS) + GAP + tags))).toThrow(REJECTED)
   })
 
   test('misleads a search if its indexes are trusted, as in rqlite', () => {
