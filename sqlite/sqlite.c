@@ -144,6 +144,7 @@ int emscripten_resize_heap(size_t size){
 #endif
 
 #ifdef DEBROS_DEFAULT_KEYS
+#include "foreign-keys/automatic-keys.c"
 #include "foreign-keys/new-databases.c"
 #include "foreign-keys/unenforced.c"
 #endif

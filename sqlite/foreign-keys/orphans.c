@@ -21,7 +21,11 @@ static void forgiveOrphans(Vdbe *v){
 /*** Automatic keys ***/
 
 /* Counting never reaches a larger key, and starting above one could leave the table no keys. */
-#define CHILD_KEY_MAX ((i64)1<<62)
+#ifdef DEBROS_DEFAULT_KEYS
+# define CHILD_KEY_MAX ((i64)1<<40)   /* far below 2^53, where JavaScript's numbers end */
+#else
+# define CHILD_KEY_MAX ((i64)1<<62)
+#endif
 
 #ifdef DEBROS_DEFAULT_KEYS
 /*
@@ -32,59 +36,12 @@ static Table *unloadedRules(sqlite3 *db, const Table *pTab){
   METER_FREE(db);
   return db==rls.db ? 0 : sqlite3HashFind(&pTab->pSchema->tblHash, "debros_rules");
 }
-
-/* A SQL function: mentions() for a text and a name. */
-static void mentionsName(sqlite3_context *pCtx, int nArg, sqlite3_value **apArg){
-  const char *zText = (const char*)sqlite3_value_text(apArg[0]);
-  (void)nArg;
-  meterAdd(sqlite3_value_bytes(apArg[0]));
-  sqlite3_result_int(pCtx, mentions(zText, (const char*)sqlite3_value_text(apArg[1])));
-}
-
-/*
-** Returns a register that is positive if regSuspect is, or if unloaded rules may read the child. Like isGuardedKey(), this
-** spares a scan of other tables, such as a log without an index.
-*/
-static int codeSuspectIfRuled(Parse *pParse, Table *pChild, int regSuspect){
-  static FuncDef mention = {2, SQLITE_UTF8, 0, 0, mentionsName, 0, 0, 0, "debros_mentions", {0}};
-  Table *pRules = unloadedRules(pParse->db, pChild);
-  Vdbe *v = pParse->pVdbe;
-  const int regRuled = pParse->nMem + 1;
-  const int regArgs = regRuled + 1;
-  int aiCol[2], i, iCur, addrLoop, done;
-  METER_FREE(pParse->db);
-  if( pRules==0 ) return regSuspect;
-  pParse->nMem += 3;
-  aiCol[0] = IsOrdinaryTable(pRules) ? sqlite3ColumnIndex(pRules, "on_table") : -1;
-  aiCol[1] = IsOrdinaryTable(pRules) ? sqlite3ColumnIndex(pRules, "allow") : -1;
-  if( aiCol[0]<0 || aiCol[1]<0 || isBehindViews(pChild) ){
-    sqlite3VdbeAddOp2(v, OP_Integer, 1, regRuled);
-    return regRuled;
-  }
-  iCur = pParse->nTab++;
-  done = sqlite3VdbeMakeLabel(pParse);
-  sqlite3VdbeAddOp2(v, OP_IntCopy, regSuspect, regRuled);
-  sqlite3VdbeLoadString(v, regArgs+1, pChild->zName);
-  sqlite3OpenTable(pParse, iCur, sqlite3SchemaToIndex(pParse->db, pRules->pSchema), pRules, OP_OpenRead);
-  sqlite3VdbeAddOp2(v, OP_IfPos, regRuled, done);
-  addrLoop = sqlite3VdbeAddOp2(v, OP_Rewind, iCur, done) + 1;
-  for(i=0; i<2; i++){
-    sqlite3ExprCodeGetColumnOfTable(v, pRules, iCur, aiCol[i], regArgs);
-    sqlite3VdbeAddFunctionCall(pParse, 0, regArgs, regRuled, 2, &mention, 0);
-    sqlite3VdbeAddOp2(v, OP_IfPos, regRuled, done);
-  }
-  sqlite3VdbeAddOp2(v, OP_Next, iCur, addrLoop);
-  sqlite3VdbeResolveLabel(v, done);
-  sqlite3VdbeAddOp1(v, OP_Close, iCur);
-  return regRuled;
-}
 #endif
 
 /* The child's column that refers to the parent's INTEGER PRIMARY KEY, or -1. */
 static int childColumnOf(sqlite3 *db, FKey *pKey, Table *pParent){
   int i;
   if( pParent->iPKey<0 || (pKey->pFrom==pParent && db!=rls.db SINCE_9(&& !unloadedRules(db, pParent))) ) return -1;
-  SINCE_9(if( guardsUnenforced(db) && !isGuardedKey(rls.db, pKey) ) return -1);
   for(i=0; i<pKey->nCol; i++){
     const char *zParent = parentColumnOf(pKey, pParent, i);
     if( sqlite3_stricmp(zParent, pParent->aCol[pParent->iPKey].zCnName)==0 ) return pKey->aCol[i].iFrom;
@@ -116,7 +73,6 @@ static void codeAboveChildren(Parse *pParse, FKey *pKey, int iCol, int regKey, i
   int addrLoop;
   if( !isOrdered && !isGuardedKey(pParse->db, pKey) ){
     /* A scan for every row would make a bulk load quadratic. */
-    SINCE_9(regSuspect = codeSuspectIfRuled(pParse, pChild, regSuspect));
     sqlite3VdbeAddOp2(v, OP_IfPos, regSuspect, sqlite3VdbeCurrentAddr(v)+2);
     sqlite3VdbeGoto(v, done);
   }
@@ -171,12 +127,11 @@ static void suspectOrphans(Vdbe *v, const VdbeOp *pOp, int isEmpty){
   sqlite3VdbeMemSetInt64(&v->aMem[pOp->p4.i], isEmpty ? 1 : -1);
 }
 
-/* OP_NewRowid, except that it skips the keys of suspected orphans. */
+#ifndef DEBROS_DEFAULT_KEYS
+/* OP_NewRowid, except that it starts above the keys of suspected orphans. Later builds have automatic-keys.c. */
 static void codeNewKey(Parse *pParse, Table *pTab, int iCur, int regKey, int regAutoinc){
   Vdbe *v = pParse->pVdbe;
-  SINCE_9(const int hasRules = unloadedRules(pParse->db, pTab)!=0;)
-  FKey *pKey = (pParse->db->flags & SQLITE_ForeignKeys) SINCE_9(|| guardsUnenforced(pParse->db) || hasRules)
-    ? sqlite3FkReferences(pTab) : 0;
+  FKey *pKey = (pParse->db->flags & SQLITE_ForeignKeys) ? sqlite3FkReferences(pTab) : 0;
   int regSuspect, regLeast, addrOnce, done;
   while( pKey && childColumnOf(pParse->db, pKey, pTab)<0 ) pKey = pKey->pNextTo;
   if( pKey==0 ){
@@ -188,7 +143,6 @@ static void codeNewKey(Parse *pParse, Table *pTab, int iCur, int regKey, int reg
   done = sqlite3VdbeMakeLabel(pParse);
   sqlite3VdbeAddOp2(v, OP_Integer, 0, regSuspect);
   sqlite3VdbeAddOp4Int(v, OP_NewRowid, iCur, regKey, regAutoinc, regSuspect);
-  SINCE_9(sqlite3VdbeChangeP5(v, hasRules));
   sqlite3VdbeAddOp2(v, OP_IfNot, regSuspect, done);
   addrOnce = sqlite3VdbeAddOp0(v, OP_Once);
   sqlite3VdbeAddOp2(v, OP_IntCopy, regKey, regLeast);
@@ -201,3 +155,4 @@ static void codeNewKey(Parse *pParse, Table *pTab, int iCur, int regKey, int reg
   sqlite3VdbeAddOp2(v, OP_IntCopy, regLeast, regKey);
   sqlite3VdbeResolveLabel(v, done);
 }
+#endif

@@ -37,7 +37,7 @@
  *   9        Another build of SQLite. The first write to an empty database turns its foreign keys on. Restricted callers
  *            adopt no orphans while keys are off either. VACUUM keeps rowids. CDC is told when ALTER COLUMN converts values.
  *            An offline write spares the originals of a copy that was rejected.
- *            In a database with rules, the automatic keys of all callers skip orphans.
+ *            In a database with rules, the automatic keys of all callers step over the keys of orphans.
  * ```
  */
 export const FIRST_LEVEL = 0
@@ -58,7 +58,7 @@ export const NEWEST_LEVEL = 9
  * A replica reaches a level only by applying the entry that raises it, or by restoring a snapshot. Both record the
  * revision, so a build detects a mismatch before it applies any entry of a different revision.
  */
-export const REVISION = 28
+export const REVISION = 29
 
 /**
  * The revision of each feature level. Released levels must stay listed, because their releases reject a level unless it

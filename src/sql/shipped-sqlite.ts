@@ -26,7 +26,7 @@ const BUILDS = {
   'rules-5': '9dba1520c857c67fac9e75e6afe157c5adb9aabbf1ebd9d0581676be7f95b8ba',
   'rules-6': 'b1ef59a73e0696a28decf3833b917d1cf9e9723beb7a176b634551cd20b54a65',
   'rules-7': '62e4b6a499c6204dee6a610ca58ed61f267593cb2a4a244c63119ec4b7689983',
-  'rules-9': '143a0264bf1867c1543dde5866fd94d8a9a88731d6b69162495b934eb60c59ba',
+  'rules-9': '5ae23716f2e9e9f27950825fad5d177661c257de305b94d4d006361db80d67c4',
 } as const
 
 export type BuildName = keyof typeof BUILDS

@@ -9,8 +9,8 @@ import { TestEngine, tag } from './support.ts'
 const ON = 'PRAGMA debros_foreign_keys = ON'
 const PARENT = 'CREATE TABLE p (id INTEGER PRIMARY KEY, a DEFAULT 0, UNIQUE (a, id))'
 const INSERT = 'INSERT INTO p DEFAULT VALUES'
-const rules = (table) =>
-  `INSERT INTO debros_rules VALUES ('${table}', 'read', '1'), ('${table}', 'insert', '1')`
+const rules = (table, read = '1') =>
+  `INSERT INTO debros_rules VALUES ('${table}', 'read', '${read}'), ('${table}', 'insert', '1')`
 
 function database(...statements) {
   const db = new BatchEngine()
@@ -78,7 +78,7 @@ describe('the first automatic key', () => {
 })
 
 describe("an unrestricted caller's automatic key", () => {
-  test('skips the orphans of a table without an index from when a rule names it', () => {
+  test('skips the orphans of a table without an index from when a rule reads their key', () => {
     const db = database(
       PARENT,
       'CREATE TABLE c (p REFERENCES p)',
@@ -87,16 +87,82 @@ describe("an unrestricted caller's automatic key", () => {
       rules('p'),
     )
     db.execute(INSERT)
-    db.execute(rules('c'))
+    db.execute(rules('c', 'p > 0'))
     db.execute(INSERT)
     expect(db.rows('SELECT id FROM p ORDER BY id').join()).toBe('1,2,4')
   })
 
   test('skips orphans in its own table', () => {
     const table = 'CREATE TABLE t (id INTEGER PRIMARY KEY, up REFERENCES t)'
-    const db = database(table, 'INSERT INTO t VALUES (1, 2)', rules('t'))
+    const db = database(table, 'INSERT INTO t VALUES (1, 2)', rules('t', 'up > 0'))
     db.execute('INSERT INTO t DEFAULT VALUES')
     expect(db.rows('SELECT id FROM t').join()).toBe('1,3')
+  })
+
+  const CHILD = 'CREATE TABLE c (p REFERENCES p, x)'
+  const VIEW = 'CREATE VIEW v AS SELECT * FROM c'
+  const TRIGGER = 'CREATE TRIGGER r AFTER DELETE ON c BEGIN SELECT 1; END'
+
+  test.for([
+    [2, CHILD, rules('c')],
+    [2, 'CREATE TABLE c (p INTEGER REFERENCES p); CREATE INDEX i ON c (p)', rules('c')],
+    [2, CHILD, "INSERT INTO debros_rules VALUES ('c', 'insert', 'p > 0')"],
+    [2, CHILD, rules('p', 'p.a = 0')],
+    [2, CHILD, VIEW, TRIGGER, rules('c')],
+    [2, 'CREATE TABLE c (x REFERENCES p, p REFERENCES p, y REFERENCES p)', rules('c', 'x = y')],
+    [3, 'CREATE TABLE c (x REFERENCES p, p REFERENCES p, y REFERENCES p)', rules('c', 'p > 0')],
+    [3, CHILD, "INSERT INTO debros_rules VALUES ('C', 'delete', 'P > 0')"],
+    [3, CHILD, VIEW, rules('p', 'id IN (SELECT x FROM v)')],
+    [3, 'CREATE TABLE c (p INTEGER PRIMARY KEY REFERENCES p)', rules('c', 'rowid > 0')],
+    [3, 'CREATE TABLE c (p REFERENCES p, x AS (p))', rules('c', 'x > 0')],
+  ])('is %i beside the orphan 2, after %s; %s', ([key, ...schema]) => {
+    const db = database(PARENT, INSERT, ...schema, 'INSERT INTO c (p) VALUES (2)')
+    db.execute(INSERT)
+    expect(db.rows('SELECT max(id) FROM p').join()).toBe(`${key}`)
+  })
+})
+
+describe.for([
+  ['the server', {}],
+  ['a restricted caller', { caller: { id: 'bob' } }],
+])('the automatic keys of %s', ([, options]) => {
+  const keys = (db) => db.rows('SELECT id FROM p ORDER BY id').join()
+  const HUGE = 4n * 10n ** 18n
+
+  test.for([
+    '(p REFERENCES p)',
+    '(p REFERENCES p); CREATE INDEX i ON c (p)',
+    '(p REFERENCES p); CREATE INDEX i ON c (p DESC)',
+    '(p TEXT REFERENCES p); CREATE INDEX i ON c (p)',
+    '(p INTEGER REFERENCES p); CREATE INDEX i ON c (p)',
+    '(p REAL REFERENCES p); CREATE INDEX i ON c (p DESC)',
+    '(p INTEGER PRIMARY KEY REFERENCES p)',
+    '(x, p INTEGER PRIMARY KEY REFERENCES p) WITHOUT ROWID',
+  ])('skip only the keys that orphans use in c %s', (child) => {
+    for (const setting of ['ON', 'OFF']) {
+      const db = database(
+        `${PARENT}; ${INSERT}; CREATE TABLE c ${child}`,
+        `INSERT INTO c (p) VALUES (-1), (2), ('4'), (7.0), (10), (1000), (${HUGE})`,
+        'CREATE TABLE d (p INTEGER PRIMARY KEY REFERENCES p); INSERT INTO d VALUES (3), (8), (12)',
+        `CREATE TABLE t (a); CREATE TRIGGER r AFTER INSERT ON t BEGIN INSERT INTO p (a) VALUES (0); END`,
+        ...['p', 't'].map((table) => rules(table)),
+        ...['c', 'd'].map((table) => rules(table, 'p > 0')),
+      )
+      db.execute(`PRAGMA debros_foreign_keys = ${setting}`)
+      db.apply(['INSERT INTO p (a) VALUES (0), (0), (0)', 'INSERT INTO t VALUES (0), (0)'], options)
+      expect(keys(db)).toBe('1,5,6,9,11,13')
+    }
+  })
+
+  test.for([
+    ['OFF', 1000],
+    ['ON', HUGE],
+  ])('start at 1 in an empty table with keys %s, despite the orphan %s', ([setting, orphan]) => {
+    const child = `CREATE TABLE c (p REFERENCES p); INSERT INTO c VALUES (${orphan})`
+    const db = database(PARENT, child, rules('p'), rules('c', 'p > 0'))
+    db.execute(`PRAGMA debros_foreign_keys = ${setting}`)
+    db.apply([INSERT], options)
+    expect(keys(db)).toBe('1')
   })
 })
 
