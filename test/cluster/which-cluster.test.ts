@@ -143,7 +143,12 @@ test.each([
 })
 
 test('other variables stop no command, nor do those that something overrides', async () => {
-  const known = [...SETTING_PATHS.flatMap((path) => settingAt(path).env ?? []), 'DEBROS_SSL', 'DEBROS_LOCK']
+  const known = [
+    ...SETTING_PATHS.flatMap((path) => settingAt(path).env ?? []),
+    'DEBROS_SSL',
+    'DEBROS_LOCK',
+    'DEBROS_DEPLOY_DIR',
+  ]
   const ofApps = databaseVariables({ url: 'a', namespace: 'a', apiKey: 'a' })
   const env = Object.fromEntries(known.flatMap((name) => (name.startsWith('DEBROS_') ? [[name, 'a']] : [])))
   for (const [line, variables] of [

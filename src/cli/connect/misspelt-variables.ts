@@ -30,8 +30,8 @@ export function checkVariables(command: Command, env: Environment): void {
       (option) => command.getOptionValueSourceWithGlobals(option.attributeName()) === 'cli',
     )
     if (isGiven || (isOnlyOption ? takes(flags).length === 0 : env[name])) continue
-    // Stricter than `suggest`, which would take SSL for URL.
-    const editsMax = (name.length - PREFIX.length) / 3
+    // Stricter than `suggest`, which would take SSL for URL, and DEPLOY_DIR for DEPLOY_KEY.
+    const editsMax = Math.min(2, (name.length - PREFIX.length) / 3)
     const misspelt = others.find((one) => editDistance(one.toUpperCase(), name) <= editsMax)
     if (misspelt === undefined) continue
     const meant = isOnlyOption ? flags[0] : name
