@@ -138,6 +138,9 @@ export const REPORTED_CONVERSIONS_LEVEL = 9
 /** The feature level from which an offline write spares the originals of a rejected copy. */
 export const LOST_COPIES_LEVEL = 9
 
+/** From this level on, every member can restore another cluster's data without its access data. */
+export const KEPT_ACCESS_LEVEL = 9
+
 /** Throws if this version does not support the feature level. The replica cannot continue then. */
 export function checkLevel(featureLevel: number): number {
   if (featureLevel <= NEWEST_LEVEL) return featureLevel

@@ -268,7 +268,7 @@ test('cluster backup - signing keys concern every namespace, and the command pas
   })
   const misspelt = await fetch(`${prod.apiUrl}/restore?access=kep`, { method: 'POST', body: file })
   expect(misspelt.status).toBe(400)
-  expect(await restore('--access', 'keep')).toMatchObject({ code: 0 })
+  expect(await restore('--access', 'keep')).toMatchObject({ code: 0, error: '' })
   await expect(authenticate(prod, key)).rejects.toMatchObject(INVALID)
   // This namespace is unused, and its part of the backup has no signing keys.
   expect((await restore('--namespace', 'shop')).out).toContain('API keys and rights were restored')

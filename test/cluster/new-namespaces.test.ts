@@ -7,6 +7,7 @@ import { buffer } from 'node:stream/consumers'
 import { expect, test, vi } from 'vitest'
 import { createNode } from '../../src/index.ts'
 import { startCluster } from '../../src/testing/index.ts'
+import { debrosWith } from '../unit/cli/fake-io.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
 import { level } from './older-level.ts'
 
@@ -54,8 +55,20 @@ test('before an upgrade is final, nothing renumbers rowids unasked, and old data
     await released.database.execute(['CREATE TABLE t (a)', 'INSERT INTO t (rowid) VALUES (5)'], shop)
   }
   level.written = undefined
-  await using node = await createNode({ dataDir })
+  await using node = await createNode({ dataDir, http: { port: 0 } })
   await expect(node.namespaces.erase('shop')).rejects.toMatchObject({ code: 'CLUSTER_VERSION_MIXED' })
+  const all = join(temporaryDirectory(), 'all.tar')
+  writeFileSync(all, await buffer((await node.cluster.backup()).chunks))
+  const { error } = await debrosWith('', [
+    'restore',
+    all,
+    '--replace',
+    '--access',
+    'keep',
+    '--api',
+    node.apiUrl,
+  ])
+  expect(error).toContain('--access keep needs a finalized upgrade')
   const file = join(temporaryDirectory(), 'shop.db')
   writeFileSync(file, await buffer((await node.database.backup({ ...shop, vacuum: true })).chunks))
   using backup = new DatabaseSync(file)

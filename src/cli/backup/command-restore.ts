@@ -4,14 +4,22 @@ import { createReadStream } from 'node:fs'
 import { Readable } from 'node:stream'
 import { InvalidArgumentError, Option } from 'commander'
 import { isBackup, openBackup, openLayers, summarize } from '../../backup/format/index.ts'
-import { checkNamespace, DebrosError } from '../../base/index.ts'
+import { checkNamespace, DebrosError, KEPT_ACCESS_LEVEL } from '../../base/index.ts'
 import { quoteIdentifier } from '../../sql/portable/index.ts'
 import type { CommandContext } from '../command-context.ts'
 import { type ApiOptions, withApi } from '../connect/api-options.ts'
 import { impliedNamespace } from '../connect/implied-namespace.ts'
 import { suggestedCommand } from '../connect/suggested-command.ts'
 import { EXIT_FAILURE } from '../exit-codes.ts'
-import { asArray, asObject, readJson, requestFailed, responseText } from '../http/responses.ts'
+import {
+  asArray,
+  askJson,
+  asObject,
+  numberText,
+  readJson,
+  requestFailed,
+  responseText,
+} from '../http/responses.ts'
 import type { Io } from '../io.ts'
 import { namespaceNamed } from '../option-values.ts'
 import {
@@ -194,6 +202,7 @@ async function sendBackup(
   }: Pick<RestoreOptions, 'replace' | 'access' | 'namespace' | 'keyFile'>,
   io: Io,
 ): Promise<Readonly<Record<string, unknown>>> {
+  if (access === 'keep') await checkKeepsAccess({ endpoint, signal })
   const chunks = async function* () {
     yield* await opened(file, keyFile)
   }
@@ -218,12 +227,21 @@ async function sendBackup(
     const hint = `. Save the data with "${suggestedCommand('backup --all FILE')}", then use --replace to overwrite it`
     throw requestFailed(reason.includes('would be replaced') ? reason + hint : reason)
   }
-  const restored = asObject(await readJson(response))
-  if (access === 'keep' && restored.access === 'taken')
-    throw requestFailed(
-      `the data was restored, but the node is too old for --access keep, and imported the other cluster's access data too. Revoke its API keys and rights, upgrade, and run "${suggestedCommand('key rotate-signing')}"`,
-    )
-  return restored
+  return asObject(await readJson(response))
+}
+
+/** An older member would ignore the choice, and import the access data. */
+async function checkKeepsAccess({
+  endpoint,
+  signal,
+}: Pick<BackupCall, 'endpoint' | 'signal'>): Promise<void> {
+  const { store } = asObject(await askJson(endpoint, { path: 'status', signal }))
+  if (Number(numberText(asObject(asObject(store).feature_level).in_force)) >= KEPT_ACCESS_LEVEL) return
+  const remedy = `Upgrade every node, run "${suggestedCommand('cluster finalize')}", and retry`
+  throw new DebrosError(
+    'CLUSTER_VERSION_MIXED',
+    `--access keep needs a finalized upgrade. Nothing was changed. ${remedy}`,
+  )
 }
 
 /** Returns whether the file was imported. */
