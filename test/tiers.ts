@@ -57,7 +57,7 @@ export const RELEASE = [
   // More browsers and runtimes.
   'test/browser/{console-editors,console-grid,console-rows,offline,tabs}.test.ts',
   'test/faults/{browser,console,console-*}.test.ts',
-  'anchat/test/page.test.ts',
+  'anchat/test/page*.test.ts',
   'test/conformance/runtimes/*.test.ts',
 ]
 

@@ -5,9 +5,9 @@
  * Each line is a row, encrypted for the wallet. The cluster has the rows, too, and passes them on to its other devices.
  */
 import { type LocalReplica, type NetworkClient, type ReplicaOptions, sql } from 'debros/client'
+import type { Line } from './core/lines.ts'
 import { Saver } from './core/saver.ts'
 import { decrypt, encrypt, ownKey } from './core/seal.ts'
-import type { Line } from './core/session.ts'
 import type { Wallet } from './core/wallet.ts'
 
 /** How many of a room's last messages are kept. */
@@ -108,6 +108,12 @@ export class Transcript {
     await this.#copy.write([...inserts, ...deletes])
     const saved = new Set(unsaved)
     this.#unsaved = this.#unsaved.filter((one) => !saved.has(one))
+  }
+
+  /** Deletes the copy on this device. */
+  async remove(): Promise<void> {
+    await this.#saver.stop(SAVE_MS)
+    await this.#copy.remove()
   }
 
   /** Saves what is left. */

@@ -6,7 +6,8 @@ import { join } from 'node:path'
 import type { NetworkClient } from 'debros/client'
 import { startCluster, type TestCluster } from 'debros/testing'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
-import { type Line, Session } from '../src/core/session.ts'
+import type { Line } from '../src/core/lines.ts'
+import { Session } from '../src/core/session.ts'
 import { newWallet, type Wallet } from '../src/core/wallet.ts'
 import { setUp } from '../src/setup.ts'
 
@@ -42,7 +43,7 @@ interface PersonInit {
 async function person({ nick, node, wallet = newWallet() }: PersonInit) {
   const lines: Line[] = []
   const session = new Session({
-    ...{ client: clientAt(node), wallet, nick, showsOld: 'none' },
+    ...{ client: clientAt(node), wallet, nick, display: 'pipe' },
     onLine: (line) => void lines.push(line),
   })
   await session.start()

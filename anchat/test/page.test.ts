@@ -1,75 +1,20 @@
 /** The built page in Chromium and the built program in a pipe, with a cluster of processes. */
 
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
+import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import process from 'node:process'
 import type { Readable } from 'node:stream'
 import { text as readAll } from 'node:stream/consumers'
-import { fileURLToPath } from 'node:url'
-import chromium from '@sparticuz/chromium'
 import { newClient } from 'debros/client'
-import { type Browser, type Page, chromium as playwright } from 'playwright-core'
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
-import { freePorts } from '../../src/testing/free-ports.ts'
-import { ProcessCluster } from '../../test/processes/cluster.ts'
+import { expect, onTestFinished, test } from 'vitest'
 import { SERVER_ADDRESS, twoHosts } from '../../test/processes/two-hosts.ts'
 import { solanaWallet } from '../../test/wallets.ts'
+import { anchat, cluster, home, open, path } from './pages.ts'
 
 const WAIT = { timeout: 60_000 }
-const path = (name: string): string => fileURLToPath(new URL(`../../${name}`, import.meta.url))
-
-let home: string
-let cluster: ProcessCluster
-let browser: Browser
-let server: ChildProcess
-let url: string
-
-function anchat(...flags: readonly string[]): ChildProcess {
-  return spawn(path('bin/anchat'), flags, {
-    env: { ...process.env, ANCHAT_HOME: home, NO_COLOR: '1' },
-    stdio: ['pipe', 'pipe', 'inherit'],
-  })
-}
-
-beforeAll(async () => {
-  execFileSync(process.execPath, [path('anchat/scripts/build.ts')], { stdio: 'inherit' })
-  home = await mkdtemp(join(tmpdir(), 'anchat-'))
-  cluster = await ProcessCluster.start({ trustedOrigins: ['http://localhost:*'] })
-  await once(anchat('--setup', '--peers', cluster.nodes[0]?.clientAddress ?? ''), 'exit')
-  const [port] = await freePorts(1)
-  const peers = cluster.nodes.map(({ pageAddress }) => pageAddress).join()
-  server = anchat('--web', '--port', String(port), '--peers', peers)
-  const [output] = await once(server.stdout as NonNullable<typeof server.stdout>, 'data')
-  url = /http\S+/.exec(String(output))?.[0] ?? ''
-  browser = await playwright.launch({
-    args: ['--no-sandbox'],
-    executablePath: await chromium.executablePath(),
-  })
-}, 180_000)
-
-afterAll(async () => {
-  await browser?.close()
-  server?.kill('SIGKILL')
-  await cluster?.close()
-  await rm(home, { recursive: true, force: true })
-})
-
-async function open(nick: string, at = url): Promise<Page> {
-  const context = await browser.newContext()
-  onTestFinished(() => context.close())
-  const page = await context.newPage()
-  await page.goto(at)
-  await page.getByLabel('Your name').fill(nick)
-  await page.keyboard.press('Enter')
-  await expect.poll(() => page.getByRole('log').textContent(), WAIT).toContain('/join ROOM')
-  return page
-}
 
 test('a page and a program in a pipe talk, even when a node dies', async () => {
-  const page = await open('dora')
+  const { page } = await open('dora')
   const log = page.getByRole('log')
   const type = async (text: string): Promise<void> => {
     await page.keyboard.type(text)
@@ -109,7 +54,7 @@ test('a page and a program in a pipe talk, even when a node dies', async () => {
 })
 
 test('without a network, a page opens with what it has read, and goes on when the network is back', async () => {
-  const page = await open('emil')
+  const { page, cut, network } = await open('emil')
   const log = page.getByRole('log')
   const input = page.getByLabel('Message', { exact: true })
   for (const text of ['/create plane', '<b>gate 12</b>']) {
@@ -126,17 +71,17 @@ test('without a network, a page opens with what it has read, and goes on when th
   await expect.poll(async () => (await client.database().query(kept)).values, WAIT).toEqual([[1]])
   await page.evaluate('navigator.serviceWorker.ready')
 
-  await page.context().setOffline(true)
+  await Promise.all([cut(), page.context().setOffline(true)])
   await page.reload()
   await expect.poll(() => log.textContent(), WAIT).toContain('<b>gate 12</b>')
   expect(await page.title()).toBe('#plane – Anchat')
   await input.fill('landed')
   await input.press('Enter')
-  await expect.poll(() => log.textContent(), WAIT).toContain('Nothing was sent')
+  await page.getByText('Sending…').waitFor()
 
+  network.isUp = true
   await page.context().setOffline(false)
   await expect.poll(() => page.getByRole('status').textContent(), WAIT).toBe('')
-  await input.press('Enter')
   await expect.poll(() => log.textContent(), WAIT).toContain('landed')
   expect((await log.textContent())?.split('gate 12')).toHaveLength(2)
 })
@@ -197,7 +142,7 @@ test('with a node and a gateway, pages chat, and strangers can only append', {
   )
   expect(String(announced)).toContain('http://localhost:8090/?url=http://127.0.0.1:8080 ')
   const [web, gateway] = [await server.dial('127.0.0.1', 8090), await server.dial('127.0.0.1', 8080)]
-  const page = await open('fred', `http://localhost:${web}/?url=http://127.0.0.1:${gateway}`)
+  const { page } = await open('fred', `http://localhost:${web}/?url=http://127.0.0.1:${gateway}`)
   const input = page.getByLabel('Message', { exact: true })
   await input.fill('kept')
   await input.press('Enter')

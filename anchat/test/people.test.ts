@@ -54,9 +54,27 @@ describe('names', () => {
       expect(textOf(names.person(other))).toBe(other.slice(0, 6))
     }
     expect(textOf(names.person(anna))).toBe(`Anna·${anna.slice(0, 6)}`)
-    expect(names.find('anna')).toBe(anna)
+    expect(() => names.find('anna')).toThrow(`${anna} (had it first) or ${other}`)
+    expect(names.find(textOf(names.person(anna)))).toBe(anna)
     expect(names.find(other.slice(0, 8))).toBe(other)
-    expect(names.find('nobody')).toBeUndefined()
+    expect(() => names.find('nobody')).toThrow(expect.objectContaining({ code: 'USER_UNKNOWN' }))
+  })
+
+  test('a name that looks like the beginning of an address does not stand for its bearer', () => {
+    const names = new Names()
+    const [anna, other] = [newWallet().address, newWallet().address]
+    names.learn(other, anna.slice(0, 6))
+    expect(() => names.find(anna.slice(0, 6), [anna])).toThrow(
+      expect.objectContaining({ code: 'USER_AMBIGUOUS' }),
+    )
+  })
+
+  test('an old message does not bring an old name back', () => {
+    const names = new Names()
+    const { address } = newWallet()
+    names.learn(address, 'robert', 2)
+    names.learn(address, 'bob', 1)
+    expect(names.person(address).name).toBe('robert')
   })
 })
 
@@ -64,8 +82,8 @@ describe("other people's texts", () => {
   test.each([
     ['\x1b[2J\x07', '␛[2J␇'],
     ['a\x9bb', 'a�b'],
-    ['\u202eabc\u2066', '�abc�'],
-    ['a\u200bb\ufeff', 'ab'],
+    ['\u202eabc', '�abc'],
+    ['a\u{e0068}\u{e0069}b', 'ab'],
     ['two\r\nlines', 'two\nlines'],
     ['<b>שלום</b> 👩‍👩‍👧 é', '<b>שלום</b> 👩‍👩‍👧 é'],
     [`e${'\u0301'.repeat(50)}`, `e${'\u0301'.repeat(4)}`],
@@ -73,8 +91,16 @@ describe("other people's texts", () => {
     expect(harmless(text)).toBe(shown)
   })
 
+  test.each([
+    '🏴\u{e0067}\u{e0062}\u{e0073}\u{e0063}\u{e0074}\u{e007f}',
+    'שלום!\u200f',
+    'a\tb',
+    'ภาษา\u200bไทย',
+    '葛\u{e0100}',
+  ])('%j is shown as typed', (text) => expect(harmless(text)).toBe(text))
+
   test('names stay on one line', () => {
-    expect(harmlessLine(' a\n b ')).toBe('a b')
+    expect(harmlessLine(' a\n \u200fb\u200b ')).toBe('a b')
   })
 
   test('wide letters take two columns', () => {

@@ -7,7 +7,8 @@ import { createAuthorizer } from '../../src/api/access/index.ts'
 import { createNode } from '../../src/index.ts'
 import { unpackTarball } from '../../test/fixtures/released/copied.ts'
 import { temporaryDirectory } from '../../test/unit/cli/temporary-directory.ts'
-import { type Line, Session } from '../src/core/session.ts'
+import type { Line } from '../src/core/lines.ts'
+import { Session } from '../src/core/session.ts'
 import { walletFromFile } from '../src/core/wallet.ts'
 import { setUp } from '../src/setup.ts'
 import { type Nick, OPERATOR, USERS, walletFileOf } from './released/people.ts'
@@ -36,7 +37,7 @@ test.for(VERSIONS)(
     const person = async (nick: Nick) => {
       const lines: Line[] = []
       const session = new Session({
-        ...{ client: connect(), wallet: walletFromFile(walletFileOf(nick)), showsOld: 'all' },
+        ...{ client: connect(), wallet: walletFromFile(walletFileOf(nick)), display: 'page' },
         onLine: (line) => void lines.push(line),
       })
       stack.defer(() => session.stop())
@@ -65,6 +66,6 @@ test.for(VERSIONS)(
     await expect.poll(anna.heard).toEqual({ tea, den, '@': direct })
     // Nobody reads what was written before they joined, or after they were removed.
     await expect.poll(bert.heard).toEqual({ tea: tea.slice(1), den })
-    await expect.poll(carl.heard).toEqual({ tea: tea.slice(3), '@': direct })
+    await expect.poll(carl.heard).toEqual({ tea: tea.slice(3), den: den.slice(0, 1), '@': direct })
   },
 )

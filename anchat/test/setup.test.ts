@@ -32,6 +32,7 @@ async function start(options = {}) {
     const session = new Session({
       client,
       wallet,
+      display: 'screen',
       onLine: ({ kind, text }) => void (/message|error/.test(kind) && heard.push(text)),
     })
     onTestFinished(() => session.stop())

@@ -7,7 +7,8 @@ import { newClient } from 'debros/client'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { createAuthorizer } from '../../src/api/access/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
-import { type Line, Session } from '../src/core/session.ts'
+import type { Line } from '../src/core/lines.ts'
+import { Session } from '../src/core/session.ts'
 import { newWallet } from '../src/core/wallet.ts'
 import { setUp } from '../src/setup.ts'
 import { Transcript } from '../src/transcript.ts'
@@ -34,7 +35,7 @@ afterAll(() => cluster?.close())
 async function device(wallet = newWallet()) {
   const directory = await mkdtemp(join(tmpdir(), 'anchat-'))
   const client = newClient({ appName: 'anchat', bootstrapPeers: cluster.nodes[0]?.node.multiaddrs ?? [] })
-  const session = new Session({ client, wallet, onLine: () => {} })
+  const session = new Session({ client, wallet, display: 'page' })
   await session.start()
   const transcript = await Transcript.open(client, wallet, { directory })
   onTestFinished(async () => {

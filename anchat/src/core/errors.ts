@@ -1,3 +1,6 @@
+import { DebrosError } from 'debros/client'
+import { harmlessLine } from './text.ts'
+
 export type ChatErrorCode =
   | 'WALLET_INVALID'
   | 'NOT_SET_UP'
@@ -7,6 +10,7 @@ export type ChatErrorCode =
   | 'ROOM_INVALID'
   | 'NOT_ALLOWED'
   | 'USER_UNKNOWN'
+  | 'USER_AMBIGUOUS'
   | 'MESSAGE_TOO_LARGE'
   | 'COMMAND_INVALID'
 
@@ -19,4 +23,13 @@ export class ChatError extends Error {
     this.name = 'ChatError'
     this.code = code
   }
+}
+
+export function isUnauthorized(error: unknown): boolean {
+  if (!(error instanceof DebrosError)) return false
+  return /^(AUTH|NOT_AUTHORIZED)/.test(error.code) || error.sqlCode === 'denied'
+}
+
+export function errorText(error: unknown): string {
+  return harmlessLine(error instanceof Error ? error.message : String(error))
 }

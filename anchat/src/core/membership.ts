@@ -82,6 +82,22 @@ export function membershipAfter(
   }
 }
 
+/** Explains why {@link membershipAfter} rejects a change. */
+export function whyNot(before: Membership, { room, author, change }: ChangeInit): string {
+  const full = `a room has up to ${MEMBERS_MAX} members`
+  if (change.type === 'invite' || change.type === 'remove') {
+    const isMember = isIn(before, change.address)
+    if (change.type === 'invite' && isMember) return 'they are in this room already'
+    if (change.type === 'invite' && before.members.length >= MEMBERS_MAX) return full
+    if (change.type === 'remove' && !isMember) return 'they are not in this room'
+    if (change.address === author) return 'use /leave for that'
+    return 'only the member who has been in the room longest can do this'
+  }
+  if (room.startsWith('@')) return 'you have left this chat; it opens again when they write to you'
+  if (before.removed.includes(author)) return `you were removed from "${room}"`
+  return before.isOpen ? full : `"${room}" is by invitation, and you have none`
+}
+
 export function isIn({ members }: Membership, address: string): boolean {
   return members.some((member) => member.address === address)
 }

@@ -12,6 +12,8 @@ interface Place {
   readonly room: string
   readonly number: number
   readonly author: string
+  /** Lets the author find a record whose reply was lost. */
+  readonly id?: string | undefined
   /** When the author sent it, by the author's clock. */
   readonly timeMs: number
   /** Encrypted with the key of the epoch. */

@@ -14,6 +14,7 @@ import {
   type Member,
   type Membership,
   membershipAfter,
+  whyNot,
 } from './membership.ts'
 import { type ChangeRecord, decodeRecord, encodeRecord, hashOf } from './records.ts'
 import { decrypt, encrypt, openSeal, sealKey } from './seal.ts'
@@ -33,6 +34,7 @@ const TRIES = 50
 export interface Body {
   readonly nick: string
   readonly kind: 'text' | 'action' | 'nick' | 'goodbye' | 'change'
+  /** For `nick`, the name before. */
   readonly text: string
 }
 
@@ -45,6 +47,18 @@ export interface Item {
   /** The person who joined or left, if somebody else made the change. */
   readonly address: string
   readonly body: Body
+  /** The id of its {@link Post}. */
+  readonly id?: string | undefined
+}
+
+/** Something to add to a room. It is added once, however often and by whichever device it is tried. */
+export interface Post {
+  readonly id: string
+  readonly kind: Exclude<Body['kind'], 'change'> | 'enter' | 'invite' | 'remove'
+  /** For `invite` and `remove`, an address. */
+  readonly text: string
+  /** The room's end when it was made, which no attempt can precede. Undefined: the room's beginning. */
+  readonly after?: Bookmark | undefined
 }
 
 /** Where a device has stopped reading. */
@@ -60,12 +74,16 @@ export interface RoomInit {
   readonly wallet: Wallet
   /** The name that others see. */
   readonly nick: () => string
-  /** People to notify of each message, even if they do not have the room open. */
-  readonly ring?: readonly string[]
+  /** In a direct chat, the other person, who is notified of each message. */
+  readonly partner?: string | undefined
+  /** Gets what happens after the room was opened, once and in order. */
+  readonly onItem: (item: Item) => void
   readonly bookmark?: Bookmark | undefined
 }
 
 export interface RoomOptions {
+  /** With the same id, a retry opens the room that an earlier attempt has created. */
+  readonly id?: string
   readonly description?: string
   /** @default true */
   readonly isOpen?: boolean
@@ -89,6 +107,9 @@ export class Room {
   #group: Group | undefined
   /** The members who want to leave, with their signatures. */
   readonly #goodbyes = new Map<string, string>()
+  /** The ids of all of this wallet's records from `#idsFrom` on. */
+  readonly #ids = new Set<string | undefined>()
+  #idsFrom: Head = { changes: 0, messages: 0 }
   #last: Promise<unknown> = Promise.resolve()
 
   private constructor(init: RoomInit) {
@@ -102,10 +123,12 @@ export class Room {
     const { description = '', isOpen = true } = options
     const group = await Group.create(init.name, init.wallet)
     const change: Change = { type: 'create', description, isOpen, with: options.with ?? [] }
-    if (!(await room.#appendChange(change, { group, commit: new Uint8Array() }))) {
-      throw new ChatError('ROOM_EXISTS', `there is a room "${init.name}" already`)
-    }
-    return room
+    if (await room.#appendChange(change, { group, commit: new Uint8Array() }, options.id)) return room
+    const [first] = await init.log.changes(0, 1)
+    const record = decodeRecord(first, { type: 'change', room: init.name, number: 0 })
+    if (record?.author === init.wallet.address && options.id && record.id === options.id)
+      return await Room.open(init)
+    throw new ChatError('ROOM_EXISTS', `there is a room "${init.name}" already`)
   }
 
   /** Reads the room's current state. Rejects with `ROOM_UNKNOWN`. */
@@ -119,7 +142,7 @@ export class Room {
 
   async #begin(head: Head): Promise<void> {
     const { log, bookmark } = this.#init
-    let from = Math.min(
+    const from = Math.min(
       bookmark?.change ?? Number.POSITIVE_INFINITY,
       Math.max(0, head.changes - CHANGES_READ),
     )
@@ -133,12 +156,12 @@ export class Room {
         if (epoch !== undefined) await this.#applyChange(epoch)
       }
       if (number === bookmark?.change && !isKnown) {
-        throw new ChatError('ROOM_INVALID', `the history of "${this.name}" was changed since you were here`)
+        throw replaced(this.name)
       }
     }
-    from = head.messages
     if (this.#epochs.length === 0) throw new ChatError('ROOM_INVALID', `"${this.name}" cannot be read`)
-    this.#head = { changes: head.changes, messages: from }
+    this.#head = head
+    this.#idsFrom = head
   }
 
   /** Accepts a change without knowing the previous ones. */
@@ -168,13 +191,32 @@ export class Room {
     return isIn(this.membership, this.#init.wallet.address)
   }
 
-  get messages(): number {
-    return this.#head.messages
+  /** Whether this wallet has left by its own wish. It stays a member until somebody else removes it. */
+  get hasLeft(): boolean {
+    if (this.isMember) return this.#goodbyes.has(this.#init.wallet.address)
+    const change = this.#removal?.record.change
+    return change?.type === 'remove' && change.goodbye !== undefined
   }
 
+  /** The change that has ended this wallet's last stay, if it is over. */
+  get #removal(): Epoch | undefined {
+    const last = this.#epochs.findLastIndex(({ key }) => key !== undefined)
+    return last === -1 || this.isMember ? undefined : this.#epochs[last + 1]
+  }
+
+  /** Where the part that this wallet can read ends. */
   get bookmark(): Bookmark {
-    const { number, hash } = this.#epoch
-    return { change: number, hash, messages: this.#head.messages }
+    const removal = this.#removal?.record
+    const { number, hash } = removal?.before ?? this.#epoch
+    return { change: number, hash, messages: (removal ?? this.#head).messages }
+  }
+
+  /** The names under which the latest changes were made, oldest first. */
+  get authors(): readonly { readonly address: string; readonly nick: string; readonly timeMs: number }[] {
+    return this.#epochs.map((epoch) => {
+      const { author, timeMs } = epoch.record
+      return { address: author, nick: this.#bodyOfChange(epoch)?.nick ?? '', timeMs }
+    })
   }
 
   /** Encrypts a value for the current members. Undefined if this wallet is not one of them. */
@@ -202,24 +244,25 @@ export class Room {
     return await result
   }
 
-  /** Returns everything that has happened since the last call, in order. */
-  async read(): Promise<readonly Item[]> {
-    return await this.#run(async () => {
-      const head = await this.#init.log.head()
-      return head === undefined ? [] : await this.#readTo(head)
-    })
+  /** Reads everything that has happened since the last call. */
+  async read(): Promise<void> {
+    await this.#run(async () => await this.#catchUp())
   }
 
-  /** Waits for something new. May return nothing. */
-  async next(signal: AbortSignal): Promise<readonly Item[]> {
+  /** Waits for something new, and reads it. May return early. */
+  async next(signal: AbortSignal): Promise<void> {
     const head = await this.#init.log.changed(this.#head, signal)
-    return await this.#run(async () => await this.#readTo(head))
+    await this.#run(async () => await this.#readTo(head))
   }
 
-  async #readTo(head: Head): Promise<readonly Item[]> {
+  async #catchUp(): Promise<void> {
+    await this.#readTo((await this.#init.log.head()) ?? this.#head)
+  }
+
+  async #readTo(head: Head): Promise<void> {
     const { log } = this.#init
     const before = this.#head
-    if (head.changes <= before.changes && head.messages <= before.messages) return []
+    if (head.changes <= before.changes && head.messages <= before.messages) return
     const [changes, messages] = await Promise.all([
       log.changes(before.changes, head.changes),
       log.messages(before.messages, head.messages),
@@ -236,28 +279,50 @@ export class Room {
       items.push(...(await this.#applyChange(epoch)))
     }
     readMessages(head.messages)
+    this.#advance(head, items)
+  }
+
+  #advance(head: Head, items: readonly Item[]): void {
     this.#head = head
-    return items
+    for (const item of items) this.#init.onItem(item)
   }
 
   #applyMessage(bytes: Uint8Array | undefined, number: number): readonly Item[] {
     const item = this.#messageOf(bytes, number, this.#epoch)
-    if (item?.body.kind === 'goodbye') {
-      const member = this.membership.members.find(({ address }) => address === item.author)
-      if (member && isGoodbye(this.name, member, item.body.text))
-        this.#goodbyes.set(item.author, item.body.text)
-      return []
-    }
-    return item === undefined ? [] : [item]
+    if (item === undefined) return []
+    this.#noteId(item)
+    if (item.body.kind !== 'goodbye') return [item]
+    this.#noteGoodbye(item)
+    return []
+  }
+
+  #noteId(record: Pick<Item, 'author' | 'id'> | undefined): void {
+    if (record?.author === this.#init.wallet.address) this.#ids.add(record.id)
+  }
+
+  /** A member who enters again takes the goodbye back. Nobody leaves a direct chat, where it would be for good. */
+  #noteGoodbye({ author, place, body }: Item): void {
+    const member = this.members.find(({ address }) => address === author)
+    const isBack = this.#epochs.some(
+      ({ record }) =>
+        record.change.type === 'enter' && record.author === author && record.messages > place[0],
+    )
+    if (this.#init.partner !== undefined || isBack || !member || !isGoodbye(this.name, member, body.text))
+      return
+    this.#goodbyes.set(author, body.text)
+    // So that this device enters before it writes again.
+    if (author === this.#init.wallet.address) this.#group = undefined
   }
 
   #messageOf(bytes: Uint8Array | undefined, number: number, epoch: Epoch): Item | undefined {
     const record = decodeRecord(bytes, { type: 'message', room: this.name, number })
     if (record === undefined || epoch.key === undefined || record.epoch !== epoch.number) return undefined
-    const { author, timeMs } = record
+    const { author, timeMs, id } = record
     if (!isIn(epoch.record.membership, author)) return undefined
     const body = bodyOf(decrypt(record.body, epoch.key, this.#context(author, 'message', number)))
-    return body && { type: 'message', place: [number, epoch.number], author, timeMs, address: author, body }
+    return (
+      body && { type: 'message', place: [number, epoch.number], author, timeMs, address: author, body, id }
+    )
   }
 
   #context(author: string, type: string, number: number): string {
@@ -278,9 +343,15 @@ export class Room {
   }
 
   async #applyChange(epoch: Epoch): Promise<readonly Item[]> {
-    const { membership } = epoch.record
-    this.#group = await this.#follow(epoch)
+    return this.#beginEpoch(epoch, await this.#follow(epoch))
+  }
+
+  #beginEpoch(epoch: Epoch, group: Group | undefined): readonly Item[] {
+    const { membership, change, author } = epoch.record
+    this.#group = group
     this.#epochs.push(epoch)
+    this.#noteId(epoch.record)
+    if (change.type === 'enter') this.#goodbyes.delete(author)
     for (const address of this.#goodbyes.keys()) {
       if (!isIn(membership, address)) this.#goodbyes.delete(address)
     }
@@ -311,13 +382,18 @@ export class Room {
     }
   }
 
-  #itemsOf({ number, record, key }: Epoch): readonly Item[] {
+  #bodyOfChange({ number, record, key }: Epoch): Body | undefined {
+    return key && bodyOf(decrypt(record.body, key, this.#context(record.author, 'change', number)))
+  }
+
+  #itemsOf(epoch: Epoch): readonly Item[] {
+    const { number, record, key } = epoch
     const { author, change, timeMs, messages, membership } = record
     const address = 'address' in change ? change.address : author
     const joined = membership.members.some((member) => member.address === address && member.since === number)
     if (key === undefined && address !== this.#init.wallet.address) return []
     if (!joined && change.type !== 'remove') return []
-    const body = key && bodyOf(decrypt(record.body, key, this.#context(author, 'change', number)))
+    const body = this.#bodyOfChange(epoch)
     const nobody: Body = { nick: '', kind: 'change', text: '' }
     const place = [messages, number] as const
     // The member who left is not the author of this change.
@@ -327,23 +403,27 @@ export class Room {
     return [{ type: joined ? 'joined' : 'left', place, author, timeMs, address, body: body ?? nobody }]
   }
 
-  /** Returns up to `count` messages before this one, and who joined and left. Goes back to where this wallet joined. */
+  /**
+   * Returns up to `count` messages before this one, and who joined and left around them, so adjacent pages overlap.
+   * Goes back to where this wallet joined.
+   */
   async history(before: number, count: number): Promise<{ items: readonly Item[]; hasMore: boolean }> {
     return await this.#run(async () => {
       const from = Math.max(0, before - count)
       while ((this.#epochs[0]?.record.messages ?? 0) > from && (await this.#readBack())) {}
       const messages = await this.#init.log.messages(from, before)
       const items: Item[] = []
-      let isReadable = true
+      let isReadable = (this.#epochs[0]?.record.messages ?? 0) <= from
       for (const [i, epoch] of this.#epochs.entries()) {
         const to = Math.min(before, this.#epochs[i + 1]?.record.messages ?? before)
         const start = Math.max(from, epoch.record.messages)
-        if (epoch.record.messages >= from && epoch.record.messages < before)
+        if (epoch.record.messages >= from && epoch.record.messages <= before)
           items.push(...this.#itemsOf(epoch))
         if (epoch.key === undefined && start < to) isReadable = false
         for (let number = start; number < to; number += 1) {
           const item = this.#messageOf(messages[number - from], number, epoch)
-          if (item !== undefined && item.body.kind !== 'goodbye') items.push(item)
+          if (item?.body.kind === 'goodbye') this.#noteGoodbye(item)
+          else if (item !== undefined) items.push(item)
         }
       }
       return { items, hasMore: from > 0 && isReadable }
@@ -362,129 +442,118 @@ export class Room {
     return true
   }
 
-  /** Resolves with everything that has happened meanwhile, up to this message. */
-  async send(kind: Body['kind'], text: string): Promise<readonly Item[]> {
-    if (text.length > TEXT_LENGTH_MAX) {
-      throw new ChatError('MESSAGE_TOO_LARGE', `a message has up to ${TEXT_LENGTH_MAX} characters`)
-    }
-    return await this.#run(async () => {
-      const items = [...(await this.#enter())]
+  /** Becomes a member of an open room. Rejects with `NOT_ALLOWED`. */
+  async enter(): Promise<void> {
+    await this.post({ id: crypto.randomUUID(), kind: 'enter', text: '', after: this.bookmark })
+  }
+
+  /**
+   * An append succeeds only at the end that this device has read. So if the post is not among the records up to there,
+   * no earlier attempt has succeeded, and at most one that is still under way can.
+   */
+  async post(post: Post): Promise<void> {
+    await this.#run(async () => {
+      await this.#readIds(post.after)
       for (let i = 0; i < TRIES; i += 1) {
-        items.push(...(await this.#finishGoodbyes()))
-        const sent = await this.#appendMessage({ nick: this.#init.nick(), kind, text })
-        // The message is sent even if it cannot be read back now. `next` then returns it.
-        if (sent) return [...items, ...(await this.#readTo(sent).catch(() => []))]
-        items.push(...(await this.#catchUp()))
+        await this.#catchUp()
+        if (this.#ids.has(post.id) || (await this.#step(post))) return
       }
-      throw busy(this.name)
+      throw new ChatError('ROOM_INVALID', `"${this.name}" is too busy`)
     })
   }
 
-  async #appendMessage(body: Body): Promise<Head | undefined> {
-    const { wallet, log, ring = [] } = this.#init
+  /** Reads this wallet's ids back to a bookmark. Rejects if that is from another room of this name. */
+  async #readIds(after: Bookmark | undefined): Promise<void> {
+    const { log, wallet } = this.#init
+    const { change = 0, messages = 0, hash } = after ?? {}
+    if (hash !== undefined && !this.#epochs.some((epoch) => epoch.hash === hash)) {
+      const [bytes] = await log.changes(change, change + 1)
+      if (bytes === undefined || hashOf(bytes) !== hash) throw replaced(this.name)
+    }
+    const to = this.#idsFrom
+    const from = { changes: Math.min(change, to.changes), messages: Math.min(messages, to.messages) }
+    for (const type of ['change', 'message'] as const) {
+      const table = `${type}s` as const
+      for (const [i, bytes] of (await log[table](from[table], to[table])).entries()) {
+        // Checking everybody's signatures would take long.
+        if (!new TextDecoder().decode(bytes).includes(wallet.address)) continue
+        this.#noteId(decodeRecord(bytes, { type, room: this.name, number: from[table] + i }))
+      }
+    }
+    this.#idsFrom = from
+  }
+
+  /** Appends the post, or else the next record that must precede it. Returns whether the post is done. */
+  async #step({ id, kind, text }: Post): Promise<boolean> {
+    const { wallet, partner } = this.#init
+    const member = this.members.find(({ address }) => address === wallet.address)
+    if (kind === 'goodbye' && (member === undefined || this.hasLeft)) return true
+    const group = this.#group
+    if (group === undefined) return (await this.#tryEnter()) && kind === 'enter'
+    if (kind === 'enter') return true
+    // A member who leaves cannot invalidate its own key, so others do that before they send anything.
+    const [leaver] = this.#goodbyes
+    if (leaver !== undefined)
+      await this.#tryChange(group, { type: 'remove', address: leaver[0], goodbye: leaver[1] })
+    // Stored direct chats can lack one side, who would never get the message.
+    else if (partner !== undefined && !isIn(this.membership, partner))
+      await this.#tryChange(group, { type: 'invite', address: partner })
+    else if (kind === 'invite' || kind === 'remove')
+      return await this.#tryChange(group, { type: kind, address: text }, id)
+    else if (kind !== 'goodbye') return await this.#tryMessage(id, kind, text)
+    else if (member) return await this.#tryMessage(id, kind, toBase64(goodbyeOf(this.name, member, wallet)))
+    return false
+  }
+
+  /** This and the next three methods return false if another device was faster. */
+  async #tryMessage(id: string, kind: Body['kind'], text: string): Promise<boolean> {
+    const { wallet, log, partner, nick } = this.#init
     const { number: epoch, key } = this.#epoch
     if (key === undefined) throw notAMember(this.name)
     const { changes, messages: number } = this.#head
     const { address: author } = wallet
-    const context = this.#context(author, 'message', number)
+    const body = encrypt(
+      { nick: nick(), kind, text } satisfies Body,
+      key,
+      this.#context(author, 'message', number),
+    )
     const message = encodeRecord(
-      {
-        type: 'message',
-        room: this.name,
-        number,
-        author,
-        timeMs: Date.now(),
-        epoch,
-        body: encrypt(body, key, context),
-      },
+      { type: 'message', room: this.name, number, author, id, timeMs: Date.now(), epoch, body },
       wallet,
     )
-    const isSent = await log.append(this.#head, { message, ring })
-    return isSent ? { changes, messages: number + 1 } : undefined
+    const ring = partner === undefined || partner === author ? [] : [partner]
+    if (!(await log.append(this.#head, { message, ring }))) return false
+    this.#advance({ changes, messages: number + 1 }, this.#applyMessage(message, number))
+    return true
   }
 
-  async #catchUp(): Promise<readonly Item[]> {
-    const head = await this.#init.log.head()
-    return head === undefined ? [] : await this.#readTo(head)
+  /** Adds this device to the group. */
+  async #tryEnter(): Promise<boolean> {
+    const change = { type: 'enter' } as const
+    this.#expectAllowed(change)
+    const door = (await this.#init.log.door(this.#epoch.number)) ?? new Uint8Array()
+    // Otherwise it is forged.
+    const doorway = hashOf(door) === this.#epoch.record.door ? decodeDoorway(door) : undefined
+    return (
+      doorway !== undefined &&
+      (await this.#appendChange(change, await Group.enter(doorway, this.#init.wallet)))
+    )
   }
 
-  /** Becomes a member of an open room. Rejects with `NOT_ALLOWED`. */
-  async enter(): Promise<readonly Item[]> {
-    return await this.#run(async () => await this.#enter())
+  async #tryChange(group: Group, change: Change, id?: string): Promise<boolean> {
+    this.#expectAllowed(change)
+    return await this.#appendChange(
+      change,
+      await group.commit(change.type === 'remove' ? change.address : undefined),
+      id,
+    )
   }
 
-  /** Adds this device to the group, unless it is already there. */
-  async #enter(): Promise<readonly Item[]> {
-    const { log, wallet } = this.#init
-    const items: Item[] = []
-    for (let i = 0; i < TRIES && this.#group === undefined; i += 1) {
-      items.push(...(await this.#catchUp()))
-      const { membership } = this.#epoch.record
-      const init = { room: this.name, number: this.#head.changes, author: wallet.address }
-      if (membershipAfter(membership, { ...init, change: { type: 'enter' } }) === undefined) {
-        throw notAMember(this.name)
-      }
-      const door = (await log.door(this.#epoch.number)) ?? new Uint8Array()
-      // Otherwise it is forged.
-      const doorway = hashOf(door) === this.#epoch.record.door ? decodeDoorway(door) : undefined
-      if (doorway === undefined) continue
-      const entered = await Group.enter(doorway, wallet)
-      items.push(...((await this.#appendChange({ type: 'enter' }, entered)) ?? []))
-    }
-    if (this.#group === undefined) throw busy(this.name)
-    return items
-  }
-
-  async invite(address: string): Promise<readonly Item[]> {
-    return await this.#change({ type: 'invite', address })
-  }
-
-  async remove(address: string): Promise<readonly Item[]> {
-    return await this.#change({ type: 'remove', address })
-  }
-
-  async #change(change: Change): Promise<readonly Item[]> {
-    return await this.#run(async () => {
-      const items = [...(await this.#enter())]
-      for (let i = 0; i < TRIES; i += 1) {
-        const done = await this.#tryChange(change)
-        if (done !== undefined) return [...items, ...done]
-        items.push(...(await this.#catchUp()), ...(await this.#enter()))
-      }
-      throw busy(this.name)
-    })
-  }
-
-  /** Undefined if another device was faster. */
-  async #tryChange(change: Change): Promise<readonly Item[] | undefined> {
-    const init = { room: this.name, number: this.#head.changes, author: this.#init.wallet.address, change }
-    if (membershipAfter(this.membership, init) === undefined) throw notAllowed(change, this.membership)
-    const made = await this.#group?.commit(change.type === 'remove' ? change.address : undefined)
-    return made && (await this.#appendChange(change, made))
-  }
-
-  /** A member who leaves cannot invalidate its own key, so others do that before they send anything. */
-  async #finishGoodbyes(): Promise<readonly Item[]> {
-    const items: Item[] = []
-    for (const [address, goodbye] of this.#goodbyes) {
-      if (address === this.#init.wallet.address) continue
-      items.push(...((await this.#tryChange({ type: 'remove', address, goodbye })) ?? []))
-    }
-    return items
-  }
-
-  async leave(): Promise<void> {
-    const { wallet } = this.#init
-    const member = this.membership.members.find(({ address }) => address === wallet.address)
-    if (member === undefined) return
-    await this.send('goodbye', toBase64(goodbyeOf(this.name, member, wallet)))
-  }
-
-  /** Undefined if another device was faster. */
   async #appendChange(
     change: Change,
     { group, commit }: { readonly group: Group; readonly commit: Uint8Array },
-  ): Promise<readonly Item[] | undefined> {
+    id?: string,
+  ): Promise<boolean> {
     const { wallet, log, nick } = this.#init
     const last = this.#epochs.at(-1)
     const { changes: number, messages } = this.#head
@@ -500,6 +569,7 @@ export class Room {
       room: this.name,
       number,
       author,
+      id,
       timeMs: Date.now(),
       change,
       membership,
@@ -517,13 +587,15 @@ export class Room {
       about: aboutOf(membership),
       ring: change.type === 'create' ? change.with : change.type === 'invite' ? [change.address] : [],
     }
-    if (!(await log.append(last && this.#head, append))) return undefined
-    const epoch = this.#epochOf(record, bytes)
-    this.#epochs.push(epoch)
-    this.#group = group
-    this.#head = { changes: number + 1, messages }
-    if (change.type === 'remove') this.#goodbyes.delete(change.address)
-    return this.#itemsOf(epoch)
+    if (!(await log.append(last && this.#head, append))) return false
+    this.#advance({ changes: number + 1, messages }, this.#beginEpoch(this.#epochOf(record, bytes), group))
+    return true
+  }
+
+  #expectAllowed(change: Change): void {
+    const init = { room: this.name, number: this.#head.changes, author: this.#init.wallet.address, change }
+    if (membershipAfter(this.membership, init) === undefined)
+      throw new ChatError('NOT_ALLOWED', whyNot(this.membership, init))
   }
 
   get members(): readonly Member[] {
@@ -542,17 +614,10 @@ function bodyOf(value: unknown): Body | undefined {
   return { nick: nick.slice(0, NICK_LENGTH_MAX), kind, text: text.slice(0, TEXT_LENGTH_MAX) }
 }
 
-function busy(room: string): ChatError {
-  return new ChatError('ROOM_INVALID', `"${room}" is too busy; nothing was sent`)
+function replaced(room: string): ChatError {
+  return new ChatError('ROOM_INVALID', `the history of "${room}" was changed since you were here`)
 }
 
 export function notAMember(room: string): ChatError {
   return new ChatError('NOT_ALLOWED', `"${room}" is by invitation, and you have none`)
-}
-
-function notAllowed(change: Change, { members }: Membership): ChatError {
-  if (change.type === 'invite' && members.some(({ address }) => address === change.address)) {
-    return new ChatError('NOT_ALLOWED', 'they are in this room already')
-  }
-  return new ChatError('NOT_ALLOWED', 'only the member who has been in the room longest can do this')
 }

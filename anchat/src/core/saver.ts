@@ -1,4 +1,5 @@
 /** Saves data that changes often: soon after a change, one save at a time, and again after a failure. */
+import { pause } from './retry.ts'
 
 /** Changes within this time are saved together. */
 const GATHER_MS = 50
@@ -46,20 +47,4 @@ export class Saver {
     }
     this.#running = undefined
   }
-}
-
-/** Ends early when the signal is aborted. */
-function pause(ms: number, signal?: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal?.aborted) return resolve()
-    const timer = setTimeout(resolve, ms)
-    signal?.addEventListener(
-      'abort',
-      () => {
-        clearTimeout(timer)
-        resolve()
-      },
-      { once: true },
-    )
-  })
 }

@@ -69,7 +69,7 @@ function keyOf(address: string): Uint8Array {
 }
 
 /** A key that only this wallet has, for one purpose. */
-export function ownKey({ secret }: Wallet, purpose: 'settings' | 'transcript'): Uint8Array {
+export function ownKey({ secret }: Wallet, purpose: 'settings' | 'transcript' | 'device'): Uint8Array {
   return hkdf(sha256, secret, undefined, utf8(`anchat ${purpose}`), KEY_BYTES)
 }
 

@@ -1,16 +1,23 @@
 /** `anchat`: the chat in a terminal, or in a pipe. */
 
+import { join } from 'node:path'
 import process from 'node:process'
 import { createInterface } from 'node:readline'
 import { parseArgs } from 'node:util'
 import { type ClientConfig, type NetworkClient, newClient } from 'debros/client'
-import { textOf } from '../core/names.ts'
-import { errorText, HELP, isUnauthorized, type Line, Session } from '../core/session.ts'
-import { harmlessLine } from '../core/text.ts'
+import { COMMANDS, checkRoomName } from '../core/commands.ts'
+import { errorText, isUnauthorized } from '../core/errors.ts'
+import type { Line } from '../core/lines.ts'
+import { checkNick, textOf } from '../core/names.ts'
+import { inputOf } from '../core/outbox.ts'
+import { Session } from '../core/session.ts'
+import { harmless, harmlessLine } from '../core/text.ts'
 import { setUp, WALLET_RIGHTS } from '../setup.ts'
+import { fileStore } from './file-store.ts'
+import { inputHandler } from './input.ts'
 import { Screen } from './screen.ts'
 import { lineToText } from './style.ts'
-import { openWallet, pathOf } from './wallet-file.ts'
+import { home, openWallet, pathOf } from './wallet-file.ts'
 
 const USAGE = `anchat [NAME] [options]
 
@@ -125,9 +132,7 @@ async function askForName(): Promise<string> {
 
 async function chat(): Promise<void> {
   const name = positionals[0] ?? (values.wallet === undefined ? await askForName() : undefined)
-  if (name !== undefined && !/^[\p{L}\p{N}][\p{L}\p{M}\p{N}_.-]{0,23}$/u.test(name)) {
-    throw new Error('a name has up to 24 letters, digits, - . and _')
-  }
+  if (name !== undefined) checkNick(name)
   const path = values.wallet ?? pathOf(name ?? '')
   const { wallet, isNew } = openWallet(path)
   const client = connect({ onStatus: (status) => session.showStatus(status) })
@@ -145,15 +150,19 @@ async function chat(): Promise<void> {
   const session: Session = new Session({
     client,
     wallet,
-    nick: name,
+    display: isScreen ? 'screen' : 'pipe',
+    // A pipe reports what has failed, and its caller may repeat that, so it must not be sent later as well.
+    store: isScreen ? fileStore(join(home(), wallet.address)) : undefined,
+    // Without --wallet, the name mainly selects the wallet, and must not undo a /nick.
+    [values.wallet === undefined ? 'defaultNick' : 'nick']: name,
+    isTyping: () => screen?.isTyping === true,
     onLine: print,
     onChange: () => screen?.draw(),
-    showsOld: isScreen ? 'current' : 'none',
   })
   const styled = (line: Line): string =>
     lineToText(line, {
       hasColors,
-      current: session.current,
+      current: session.current.name,
       titleOf: (room) => session.titleOf(room),
       columns: isScreen ? process.stdout.columns : undefined,
     })
@@ -178,46 +187,50 @@ async function chat(): Promise<void> {
   screen = new Screen({
     prompt: () => promptOf(session, hasColors),
     complete: (line) => completionsOf(session, line),
-    onInput: async (text) => {
-      const outcome = await session.type(text)
-      if (outcome === 'failed') screen?.restore(text)
-      if (outcome === 'quit') screen?.close()
-    },
+    onInput: inputHandler(session, () => screen as Screen),
     onClose: ended.resolve,
   })
   const me = textOf(session.names.person(wallet.address))
-  const hint = session.current === undefined ? '/list shows the rooms, /create ROOM makes one, ' : ''
+  const hint = session.current.name === '' ? '/list shows the rooms, /create ROOM makes one, ' : ''
   screen.print(
     `${isNew ? `Welcome! Your new wallet is in ${path}. Keep it: it is you.\n` : ''}You are ${me}. ${hint}/help shows the rest.`,
   )
   for (const line of waiting) screen.print(styled(line))
+  const listWaiting = (state: string): void => {
+    for (const post of session.outbox.posts)
+      screen?.print(`${state} ${session.titleOf(post.room)}: ${harmless(inputOf(post))}`)
+  }
+  listWaiting('Sending to')
   await ended.promise
   await session.stop()
+  listWaiting('The next start sends this to')
   await client.disconnect()
 }
 
-async function enter(session: Session, room: string): Promise<void> {
-  await session.join(room).catch(async (error: { code?: string }) => {
+async function enter(session: Session, text: string): Promise<void> {
+  const room = checkRoomName(text)
+  const isIn = await session.join(room).catch(async (error: { code?: string }) => {
     if (error.code !== 'ROOM_UNKNOWN') throw error
     // Somebody else may have just created it.
-    if ((await session.type(`/create ${room}`)) === 'failed') await session.join(room)
+    return await session.create(room, {}).catch(() => session.join(room))
   })
+  if (!isIn) throw new Error(`cannot enter #${room}`)
 }
 
 function promptOf(session: Session, hasColors: boolean): string {
-  const { current } = session
   const unread = session.rooms.filter((room) => room.unread > 0).map((room) => `${room.title} ${room.unread}`)
-  const title = current === undefined ? 'no room' : session.titleOf(current)
-  const text = `${unread.length === 0 ? '' : `[${unread.join(', ')}] `}${title} › `
+  const { length: sending } = session.outbox.posts
+  const notes = [...unread, ...(sending > 0 ? [`sending ${sending}`] : [])]
+  const text = `${notes.length === 0 ? '' : `[${notes.join(', ')}] `}${session.current.title} › `
   return hasColors ? `\x1b[1m${text}\x1b[0m` : text
 }
 
 function completionsOf(session: Session, line: string): readonly string[] {
-  const commands = HELP.map(([usage]) => usage.split(' ')[0] ?? '')
+  const commands = COMMANDS.map(([usage]) => usage.split(' ')[0] ?? '')
   if (/^\/\S*$/.test(line)) return commands.filter((one) => one.startsWith(line)).map((one) => `${one} `)
   const [, start = '', word = ''] = /^(.*?)(\S*)$/s.exec(line) ?? []
   const words = line.startsWith('/join')
-    ? session.rooms.map(({ name }) => name)
+    ? session.rooms.flatMap(({ name, partner }) => (partner ? [] : name))
     : session.names.known.map((person) => person.name || person.tag)
   return words.filter((one) => word !== '' && one.startsWith(word)).map((one) => `${start}${one} `)
 }

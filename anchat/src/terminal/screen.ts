@@ -70,10 +70,13 @@ export class Screen {
     process.stdout.write(RELEASE)
   }
 
-  /** Returns a failed input to the prompt. If the prompt is in use, prints it. */
+  get isTyping(): boolean {
+    return this.#input.line !== ''
+  }
+
+  /** Returns a rejected input to the prompt. */
   restore(text: string): void {
-    if (this.#isClosed || this.#input.line !== '') this.print(`You typed: ${text}`)
-    else this.#input.write(text)
+    if (!this.#isClosed) this.#input.write(text)
   }
 
   close(): void {

@@ -1,6 +1,7 @@
 /** Formats lines for a terminal. */
+
+import type { Line } from '../core/lines.ts'
 import type { Person } from '../core/names.ts'
-import type { Line } from '../core/session.ts'
 import { widthOf } from '../core/text.ts'
 
 /** Readable on light and dark backgrounds. */
@@ -56,6 +57,7 @@ function wrap(text: string, columns: number | undefined, indent: number): string
   const space = ' '.repeat(Math.min(indent, 40))
   const room = columns === undefined ? Number.POSITIVE_INFINITY : Math.max(20, columns - space.length - 1)
   return text
+    .replaceAll('\t', columns === undefined ? '\t' : '    ')
     .split('\n')
     .flatMap((line) => wrapLine(line, room))
     .join(`\n${space}`)

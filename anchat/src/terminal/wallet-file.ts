@@ -5,9 +5,13 @@ import { dirname, join } from 'node:path'
 import process from 'node:process'
 import { newWallet, type Wallet, walletFromFile, walletToFile } from '../core/wallet.ts'
 
-/** A file for each name, in ANCHAT_HOME or ~/.anchat. */
+export function home(): string {
+  return process.env.ANCHAT_HOME ?? join(homedir(), '.anchat')
+}
+
+/** A file for each name. */
 export function pathOf(name: string): string {
-  return join(process.env.ANCHAT_HOME ?? join(homedir(), '.anchat'), `${name.toLowerCase()}.json`)
+  return join(home(), `${name.toLowerCase()}.json`)
 }
 
 /** Creates a wallet if there is none. Throws `WALLET_INVALID`. */

@@ -7,7 +7,8 @@ import { commitOf } from '../../../scripts/releases.ts'
 import { writeTarball } from '../../../test/fixtures/released/copied.ts'
 import { temporaryDirectory } from '../../../test/processes/children.ts'
 import { releasedProgram } from '../../../test/upgrades/released-program.ts'
-import type { Line, Session } from '../../src/core/session.ts'
+import type { Line } from '../../src/core/lines.ts'
+import type { Session } from '../../src/core/session.ts'
 import { type Nick, OPERATOR, USERS, walletFileOf } from './people.ts'
 
 const commit = commitOf(process.argv[2] ?? '')
