@@ -18,14 +18,11 @@ const SAVE_MS = 2_000
 type Place = readonly [room: string, message: number, change: number, isMessage: number]
 
 interface Entry {
-  /** Of its room, at that time. */
-  readonly title: string
   readonly line: Line
 }
 
 export interface ReadRoom {
   readonly name: string
-  readonly title: string
   readonly lines: readonly Line[]
 }
 
@@ -67,18 +64,18 @@ export class Transcript {
       this.#known.add(context)
       const lines = rooms.get(name)?.lines ?? []
       lines.push(entry.line)
-      rooms.set(name, { name, title: entry.title, lines })
+      rooms.set(name, { name, lines })
     }
     return [...rooms.values()]
   }
 
   /** Ignores notices, which have no place in a room. */
-  add(line: Line, title: string): void {
+  add(line: Line): void {
     if (line.room === undefined || line.place === undefined) return
     const place: Place = [line.room, ...line.place, Number(line.kind !== 'event')]
     if (this.#known.has(place.join(' '))) return
     this.#known.add(place.join(' '))
-    this.#unsaved.push({ place, entry: { title, line } })
+    this.#unsaved.push({ place, entry: { line } })
     this.#saver.changed()
   }
 

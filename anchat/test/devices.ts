@@ -40,7 +40,7 @@ function behind(client: NetworkClient, fateOf: (isWrite: boolean) => Fate, late:
 /** One browser or terminal. Its store outlasts its sessions. */
 export class TestDevice {
   readonly wallet
-  readonly store = new Map<string, string>()
+  store = new Map<string, string>()
   /** The writes that are still under way. */
   readonly late: (() => Promise<unknown>)[] = []
   readonly printed: Line[] = []

@@ -64,7 +64,7 @@ test.for(SEEDS)(
     for (const apply of anna.late) await apply()
     await Promise.all([anna.reload(), bert.type(`/msg ${anna.wallet.address}`)])
 
-    for (const { room } of bert.session.rooms) await room?.read()
+    await bert.reload()
     for (const name of new Set([open, secret, strict, foreign, direct, ...typed.keys()])) {
       while (bert.chat(name)?.hasOlder) await bert.chat(name)?.older()
       const sent = bert.messages(name).filter((text) => text !== 'other')

@@ -23,10 +23,9 @@ async function device(init: Init, get: (init: RoomInit) => Promise<Room>) {
     await room.post({ id, kind, text })
     return items.splice(0)
   }
-  const read = room.read.bind(room)
-  return Object.assign(room as Omit<Room, 'read'>, {
+  return Object.assign(room, {
     send,
-    read: () => read().then(() => items.splice(0)),
+    read: () => room.next(new AbortController().signal).then(() => items.splice(0)),
     invite: (address: string) => send('invite', address),
     remove: (address: string) => send('remove', address),
     leave: () => send('goodbye'),

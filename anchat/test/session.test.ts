@@ -1,6 +1,13 @@
 /** What a user finds after drops, reloads and other people's actions. */
+import { startCluster } from 'debros/testing'
 import { describe, expect, test, vi } from 'vitest'
 import { temporaryDirectory } from '../../test/unit/cli/temporary-directory.ts'
+import { Device } from '../src/core/device.ts'
+import { encodeRecord } from '../src/core/records.ts'
+import { encrypt, ownKey } from '../src/core/seal.ts'
+import { Session } from '../src/core/session.ts'
+import { NetworkRoomLog } from '../src/network-log.ts'
+import { setUp } from '../src/setup.ts'
 import { fileStore } from '../src/terminal/file-store.ts'
 import { inputHandler } from '../src/terminal/input.ts'
 import { TestDevice, useCluster } from './devices.ts'
@@ -23,12 +30,22 @@ async function pair(display?: 'screen') {
 
 const listed = (device: TestDevice) => device.session.rooms.map(({ name }) => name).sort()
 
+const saved = ({ store, wallet }: TestDevice) =>
+  expect.poll(() => new Device(store, wallet).get('changes')).toEqual([])
+
 describe('a session', { tags: 'ci' }, () => {
   test('asks who is meant if a newcomer has taken a known name, also after a reload', async () => {
     const { anna, bert, room } = await pair()
     await bert.type('hello')
     await expect.poll(() => anna.messages(room)).toEqual(['hello'])
     await anna.type('/leave')
+    await saved(anna)
+    // As a version without names saves it.
+    const sealed = encrypt({ nick: 'former', rooms: {} }, ownKey(anna.wallet, 'settings'), 'settings')
+    await anna.session.client
+      .database()
+      .query('REPLACE INTO settings VALUES (?, ?)', [anna.wallet.address, sealed])
+    await expect.poll(() => anna.session.nick).toBe('former')
     const other = new TestDevice('bert')
     await other.type('/create busy', 'it is me')
     await anna.reload()
@@ -80,6 +97,74 @@ describe('a session', { tags: 'ci' }, () => {
     await anna.type(`/msg ${toBert} two`)
     await expect.poll(() => bert.messages(toAnna)).toEqual(['one', 'two'])
     expect(bert.chat(toAnna)?.unread).toBe(1)
+  })
+
+  test('shows a first direct message that arrives while it looks at the empty chat, and after a malformed room', async () => {
+    const [anna, bert] = [new TestDevice('anna'), new TestDevice('bert')]
+    await Promise.all([anna.started, bert.started])
+    await saved(bert)
+    const { address } = anna.wallet
+    const record = { type: 'change', room: '0bad', number: 0, author: address, timeMs: 1, body: '' }
+    const change = encodeRecord(record as never, anna.wallet)
+    const log = new NetworkRoomLog(anna.session.client, '0bad', address)
+    await log.append(undefined, { change, about: '{"isOpen":true}', ring: [bert.wallet.address] })
+    const database = bert.session.client.database()
+    using _slow = vi.spyOn(bert.session.client, 'database').mockReturnValue({
+      ...database,
+      query: async (...call: Parameters<typeof database.query>) => {
+        if (JSON.stringify(call[0]).includes('DELETE FROM inbox')) await anna.type('hi')
+        return await database.query(...call)
+      },
+    } as never)
+    await anna.type(`/msg ${bert.wallet.address}`)
+    await expect.poll(() => bert.messages(address)).toEqual(['hi'])
+  })
+
+  test('takes neither posts nor rooms to another cluster', async () => {
+    const { anna, bert, room } = await pair()
+    await saved(anna)
+    await anna.type('/create unsaved')
+    anna.fate = () => 'down'
+    void anna.session.type(`/msg ${bert.wallet.address} hi`)
+    anna.crash()
+    await using other = await startCluster({ nodes: 1 })
+    const client = other.client({ appName: 'anchat' })
+    await setUp(client)
+    const session = new Session({ client, wallet: anna.wallet, display: 'page', store: anna.store })
+    await session.start()
+    expect(await session.type(`/create ${room}`)).toBe('done')
+    await session.stop()
+    expect(session.outbox.posts).toMatchObject([
+      { text: 'hi', failure: expect.stringContaining('another cluster') },
+    ])
+    expect(session.rooms.flatMap(({ name, partner }) => (partner ? [] : name))).toEqual([room])
+  })
+
+  test('keeps a room that was joined again while another device could not save its removal', async () => {
+    const { bert, room } = await pair()
+    await saved(bert)
+    const second = new TestDevice(undefined, bert.wallet)
+    await second.type('/create second')
+    second.fate = (isWrite) => (isWrite ? 'down' : 'fine')
+    await bert.type('/leave')
+    await expect.poll(() => listed(second)).toEqual(['second'])
+    second.crash()
+    await bert.type(`/join ${room}`)
+    await saved(bert)
+    second.fate = () => 'fine'
+    await second.reload()
+    expect(listed(second)).toEqual([room, 'second'])
+  })
+
+  test('in a terminal, leaves the posts of another terminal alone', async () => {
+    const { anna, room } = await pair('screen')
+    const second = new TestDevice(undefined, anna.wallet, 'screen')
+    second.store = anna.store
+    await second.reload()
+    anna.session.outbox.add({ room, kind: 'text', text: 'held' }, new Promise(() => {}))
+    await anna.type('/create news')
+    await expect.poll(() => listed(second)).toContain('news')
+    expect(second.printed.filter(({ kind }) => kind === 'error')).toEqual([])
   })
 
   test('keeps the rooms of all browsers, however many', async () => {

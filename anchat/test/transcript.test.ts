@@ -56,8 +56,8 @@ test('a wallet has its last lines on each device, and nobody else can read them'
   tags: 'ci',
 }, async () => {
   const [anna, bert] = [await device(), await device()]
-  for (let n = 1; n <= 230; n++) bert.transcript.add(said('tea', n), '#tea')
-  bert.transcript.add({ kind: 'notice', room: 'tea', text: 'not kept', timeMs: 0 }, '#tea')
+  for (let n = 1; n <= 230; n++) bert.transcript.add(said('tea', n))
+  bert.transcript.add({ kind: 'notice', room: 'tea', text: 'not kept', timeMs: 0 })
   const last = Array.from({ length: 200 }, (_, i) => `secret ${31 + i}`)
   await expect.poll(bert.texts, WAIT).toEqual(last)
   await expect.poll((await device(bert.wallet)).texts, WAIT).toEqual(last)
@@ -72,7 +72,7 @@ test('a wallet has its last lines on each device, and nobody else can read them'
 
 test('rows that somebody has moved or made up are left out', { tags: 'ci' }, async () => {
   const [anna, db] = [await device(), operator().database()]
-  for (const n of [1, 2, 3, 4]) anna.transcript.add(said('cake', n), '#cake')
+  for (const n of [1, 2, 3, 4]) anna.transcript.add(said('cake', n))
   const count = "SELECT count(*) FROM transcripts WHERE room = 'cake'"
   await expect.poll(async () => (await db.query(count)).values, WAIT).toEqual([[4]])
   await db.query("UPDATE transcripts SET message = 9 WHERE room = 'cake' AND message = 1")

@@ -2,7 +2,7 @@
 import { type NetworkClient, sql } from 'debros/client'
 import { NetworkRoomLog } from '../network-log.ts'
 import { peopleIn } from './chat.ts'
-import { ChatError } from './errors.ts'
+import { isPassing } from './retry.ts'
 import { type Bookmark, Room } from './room.ts'
 import type { Settings } from './settings.ts'
 import type { Wallet } from './wallet.ts'
@@ -51,7 +51,7 @@ export class Inbox {
     const log = new NetworkRoomLog(client, name, wallet.address)
     const room = await Room.open({ name, wallet, log, nick: () => '', onItem: () => {} }).catch(
       (error: unknown) => {
-        if (!(error instanceof ChatError)) throw error
+        if (isPassing(error)) throw error
         this.#handled.add(name)
       },
     )

@@ -41,7 +41,11 @@ export class Outbox {
   /** Oldest first. */
   get posts(): readonly Waiting[] {
     return [...this.#posts.values()]
-      .map((post) => (this.#held.has(post.id) ? { ...post, failure: undefined } : post))
+      .map((post) =>
+        this.#held.has(post.id) && !this.#init.patience.signal.aborted
+          ? { ...post, failure: undefined }
+          : post,
+      )
       .sort((a, b) => a.timeMs - b.timeMs)
   }
 
@@ -83,6 +87,11 @@ export class Outbox {
   /** Sends a failed post again. It is bound to `after` unless it has a room already. */
   retry(id: string, after: Bookmark | undefined): void {
     this.#update(id, { after: this.#posts.get(id)?.after ?? after, failure: undefined })
+  }
+
+  failAll(failure: string): void {
+    for (const post of this.#posts.values())
+      if (post.failure === undefined) this.#update(post.id, { failure })
   }
 
   /** Call this for a post that is in its room, or that has failed and is no longer wanted. */

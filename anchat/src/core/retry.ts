@@ -15,10 +15,13 @@ export async function persist<T>(task: () => Promise<T>, { signal, pauseMs, tota
     try {
       return await task()
     } catch (error) {
-      const isPassing = error instanceof DebrosError && (error.retryable || error.outcome !== 'not-applied')
-      if (!isPassing || Date.now() >= endMs) throw error
+      if (!isPassing(error) || Date.now() >= endMs) throw error
     }
   }
+}
+
+export function isPassing(error: unknown): boolean {
+  return error instanceof DebrosError && (error.retryable || error.outcome !== 'not-applied')
 }
 
 /** Ends early when the signal is aborted. */

@@ -204,6 +204,11 @@ export class Room {
     return last === -1 || this.isMember ? undefined : this.#epochs[last + 1]
   }
 
+  /** The number of the last change that this device has read. */
+  get lastChange(): number {
+    return this.#epoch.number
+  }
+
   /** Where the part that this wallet can read ends. */
   get bookmark(): Bookmark {
     const removal = this.#removal?.record
@@ -242,11 +247,6 @@ export class Room {
     const result = this.#last.then(task)
     this.#last = result.catch(() => {})
     return await result
-  }
-
-  /** Reads everything that has happened since the last call. */
-  async read(): Promise<void> {
-    await this.#run(async () => await this.#catchUp())
   }
 
   /** Waits for something new, and reads it. May return early. */

@@ -24,8 +24,9 @@ const RETRY_MS = 1_000
 const PIPE_PATIENCE_MS = 60_000
 /** The last posts and the last save must not delay quitting for long. */
 const STOP_MS = 3_000
-/** Changes with the wallet's inbox and settings. */
-const NEWS = `SELECT room FROM inbox WHERE wallet = ?1 UNION ALL SELECT ${VERSION} FROM settings WHERE wallet = ?1`
+/** Changes with the wallet's settings, its inbox, and the rooms in that. */
+const NEWS = `SELECT ${VERSION} FROM settings WHERE wallet = ?1
+  UNION ALL SELECT room || ' ' || (changes + messages) FROM inbox JOIN rooms ON name = room WHERE wallet = ?1`
 
 export interface SessionInit {
   readonly client: NetworkClient
@@ -128,7 +129,7 @@ export class Session {
   /** Connects, and opens the wallet's rooms. Call it again after a retryable error. */
   async start(): Promise<void> {
     await this.#signIn()
-    await this.#settings.load()
+    if (await this.#settings.load()) this.outbox.failAll('Not sent: it was typed for another cluster')
     const { nick, current = LOBBY } = this.#settings.values
     if (nick === undefined) this.#settings.change('nick', { nick: this.nick })
     const isUntouched = this.#device.get('current') === undefined && this.#current.draft === ''
@@ -167,8 +168,7 @@ export class Session {
   /** Call this when another tab has changed the store. */
   reload(): void {
     this.outbox.reload()
-    this.#adopt()
-    this.#changed()
+    this.#refresh()
   }
 
   /** Shows a room's lines from the device, until it is open. */
@@ -294,7 +294,7 @@ export class Session {
       partner === undefined && (room?.isMember ?? (isOpening || (known !== undefined && !this.#isStarted)))
     const left = isMember ? this.post(chat, 'goodbye') : Promise.resolve(true)
     if (partner !== undefined && known !== undefined) this.#list(name, known, true)
-    else if (!isMember) this.#unlist(name)
+    else if (!isMember) this.#unlist(name, room)
     this.select(this.#chatOf(LOBBY))
     return left
   }
@@ -313,8 +313,9 @@ export class Session {
     this.#settings.change(`list ${name}`, { rooms: { [name]: { ...read, isClosed } } })
   }
 
-  #unlist(name: string): void {
-    this.#settings.change(`list ${name}`, { rooms: { [name]: null } })
+  #unlist(name: string, room: Room | undefined): void {
+    const change = room?.lastChange ?? this.#settings.room(name)?.change ?? 0
+    this.#settings.change(`list ${name}`, { rooms: { [name]: change } })
   }
 
   async #visit(chat: Chat, get: (init: RoomInit) => Promise<Room>): Promise<boolean> {
@@ -346,7 +347,7 @@ export class Session {
   async #send(name: string, post: Post): Promise<void> {
     const room = await this.#open(this.#chatOf(name))
     await room.post(post)
-    if (post.kind === 'goodbye') this.#unlist(name)
+    if (post.kind === 'goodbye') this.#unlist(name, room)
     else if (this.#settings.room(name) === undefined) this.#list(name, room.bookmark)
   }
 
@@ -375,25 +376,32 @@ export class Session {
   async #watch(): Promise<void> {
     const { signal, pauseMs } = this.#patience
     const inbox = new Inbox({
-      ...{ client: this.client, wallet: this.#init.wallet, settings: this.#settings },
+      client: this.client,
+      wallet: this.#init.wallet,
+      settings: this.#settings,
       onInvitation: (name) =>
         this.#current.say(`you are invited to #${harmlessLine(name)}: /join ${harmlessLine(name)}`),
       onDirectChat: (name, read) => {
         this.#list(name, read)
-        this.reload()
+        this.#refresh()
       },
     })
     for (; !signal.aborted; await pause(pauseMs, signal)) {
       try {
         for await (const _ of await this.client.database().live(NEWS, [this.address], { signal })) {
           await this.#settings.load()
-          this.reload()
+          this.#refresh()
           await inbox.read()
         }
       } catch {
         // `status` tells of the connection.
       }
     }
+  }
+
+  #refresh(): void {
+    this.#adopt()
+    this.#changed()
   }
 
   /** Adds the chats and names that the settings and the outbox have. */
@@ -452,7 +460,8 @@ export class Session {
     const listed = this.#settings.room(name)
     if (room === undefined || listed === undefined || listed.isClosed) return
     if (room.hasLeft) {
-      this.#unlist(name)
+      // Otherwise another device has joined again, which this one has yet to read.
+      if (listed.change <= room.lastChange) this.#unlist(name, room)
       return
     }
     const { bookmark } = room

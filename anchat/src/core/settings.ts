@@ -21,10 +21,12 @@ export interface Listed extends Bookmark {
 }
 
 export interface Values {
+  /** Random. Tells this row from the wallet's row on another cluster. */
+  readonly id?: string | undefined
   readonly nick?: string | undefined
   readonly current?: string | undefined
-  /** In a change, `null` removes a room. */
-  readonly rooms?: Readonly<Record<string, Listed | null>>
+  /** In a change, a number removes a room, unless it is listed with a later change, as after joining again. */
+  readonly rooms?: Readonly<Record<string, Listed | number>>
   /** The people whom this wallet knows by name, by address. */
   readonly names?: Readonly<Record<string, string>>
 }
@@ -41,7 +43,9 @@ export class Settings {
   })
   /** The latest unsaved change of each subject, oldest first. */
   readonly #changes: Map<string, Values>
-  #values: Values = {}
+  /** The row as it was last read or saved. */
+  #stored: Values
+  #values: Values
   #isLoaded = false
   #last: Promise<unknown> = Promise.resolve()
 
@@ -51,7 +55,8 @@ export class Settings {
     this.#address = wallet.address
     this.#key = ownKey(wallet, 'settings')
     this.#changes = new Map(device.get<[string, Values][]>('changes'))
-    this.#values = this.#onTopOf(device.get<Values>('settings') ?? {})
+    this.#stored = device.get<Values>('settings') ?? {}
+    this.#values = this.#onTopOf(this.#stored)
   }
 
   get values(): Values {
@@ -60,7 +65,7 @@ export class Settings {
 
   room(name: string): Listed | undefined {
     const { rooms = {} } = this.#values
-    return (Object.hasOwn(rooms, name) && rooms[name]) || undefined
+    return Object.hasOwn(rooms, name) ? (rooms[name] as Listed) : undefined // `merged` leaves no number
   }
 
   get listed(): readonly string[] {
@@ -76,10 +81,17 @@ export class Settings {
     if (this.#isLoaded) this.#saver.changed()
   }
 
-  async load(): Promise<void> {
-    await this.#inTurn(async () => this.#take((await this.#read()).stored))
-    this.#isLoaded = true
-    if (this.#changes.size > 0) this.#saver.changed()
+  /** Resolves with whether the device has last used another cluster. It then forgets that cluster's rooms. */
+  async load(): Promise<boolean> {
+    return await this.#inTurn(async () => {
+      const { stored } = await this.#read()
+      const isOther = this.#stored.id !== undefined && stored.id !== this.#stored.id
+      for (const [subject, { rooms }] of this.#changes) if (isOther && rooms) this.#changes.delete(subject)
+      this.#take(stored)
+      this.#isLoaded = true
+      if (this.#changes.size > 0) this.#saver.changed()
+      return isOther
+    })
   }
 
   async stop(timeoutMs: number): Promise<void> {
@@ -87,10 +99,10 @@ export class Settings {
   }
 
   /** Otherwise a slow read could undo a save. */
-  async #inTurn(task: () => Promise<void>): Promise<void> {
+  async #inTurn<T>(task: () => Promise<T>): Promise<T> {
     const result = this.#last.then(task)
     this.#last = result.catch(() => {})
-    await result
+    return await result
   }
 
   #onTopOf(stored: Values): Values {
@@ -98,6 +110,7 @@ export class Settings {
   }
 
   #take(stored: Values): void {
+    this.#stored = stored
     this.#values = this.#onTopOf(stored)
     this.#device.cache('settings', stored)
     this.#device.cache('changes', [...this.#changes])
@@ -109,14 +122,19 @@ export class Settings {
       await this.#database.query<Record<'sealed' | 'version', string>>(query, [this.#address], { timeoutMs })
     ).rows
     const stored = row && (decrypt(row.sealed, this.#key, 'settings') as Values | undefined) // nobody else has the key
-    return { stored: stored ?? {}, version: row?.version ?? null }
+    // A row without an id may have been saved by a version that drops it, and the names.
+    const { id, names } = stored === undefined || stored.id !== undefined ? ({} as Values) : this.#stored
+    return { stored: { id, ...stored, names: { ...names, ...stored?.names } }, version: row?.version ?? null }
   }
 
   async #save(timeoutMs: number): Promise<void> {
     const statement = `REPLACE INTO settings SELECT ?1, ?2 WHERE (SELECT ${VERSION} FROM settings WHERE wallet = ?1) IS ?3`
     while (this.#changes.size > 0) {
       const { stored, version } = await this.#read(timeoutMs)
-      const [changes, values] = [[...this.#changes], this.#onTopOf(stored)]
+      const [changes, values] = [
+        [...this.#changes],
+        { ...this.#onTopOf(stored), id: stored.id ?? crypto.randomUUID() },
+      ]
       const parameters = [this.#address, encrypt(values, this.#key, 'settings'), version]
       if ((await this.#database.query(statement, parameters, { timeoutMs })).rowsAffected === 0) continue
       for (const [subject, change] of changes)
@@ -129,8 +147,9 @@ export class Settings {
 function merged(values: Values, change: Values): Values {
   const rooms = new Map(Object.entries(values.rooms ?? {}))
   for (const [name, listed] of Object.entries(change.rooms ?? {})) {
-    if (listed === null) rooms.delete(name)
-    else rooms.set(name, furthest(rooms.get(name) ?? listed, listed))
+    const before = rooms.get(name) as Listed | undefined // only changes have numbers
+    if (typeof listed !== 'number') rooms.set(name, furthest(before ?? listed, listed))
+    else if (before !== undefined && before.change <= listed) rooms.delete(name)
   }
   return {
     ...values,

@@ -143,7 +143,8 @@ async function chat(): Promise<void> {
   const waiting: Line[] = []
   let screen: Screen | undefined
   const print = (line: Line): void => {
-    if (screen === undefined && isScreen) waiting.push(line)
+    // The text of a failed post is nowhere else, and the screen may never appear.
+    if (screen === undefined && isScreen && line.kind !== 'error') waiting.push(line)
     else if (screen) screen.print(styled(line))
     else printToPipe(line)
   }
@@ -168,7 +169,7 @@ async function chat(): Promise<void> {
     })
   const printToPipe = (line: Line): void => {
     if (values.json) process.stdout.write(`${JSON.stringify(line)}\n`)
-    else if (line.kind === 'error') process.stderr.write(`${line.text}\n`)
+    else if (line.kind === 'error') process.stderr.write(`${isScreen ? '\r\x1b[K' : ''}${line.text}\n`)
     else if (line.kind !== 'divider') process.stdout.write(`${styled(line)}\n`)
   }
 
@@ -198,7 +199,9 @@ async function chat(): Promise<void> {
   for (const line of waiting) screen.print(styled(line))
   const listWaiting = (state: string): void => {
     for (const post of session.outbox.posts)
-      screen?.print(`${state} ${session.titleOf(post.room)}: ${harmless(inputOf(post))}`)
+      screen?.print(
+        `${post.failure ? 'Not sent to' : state} ${session.titleOf(post.room)}: ${harmless(inputOf(post))}`,
+      )
   }
   listWaiting('Sending to')
   await ended.promise

@@ -81,8 +81,12 @@ async function main(): Promise<void> {
   const recorder = new Recorder(client, wallet)
   let isDue = false
   const session: Session = new Session({
-    ...{ client, wallet, nick, display: 'page', store: browserStore(wallet.address) },
-    onLine: (line) => recorder.add(line, session),
+    client,
+    wallet,
+    nick,
+    display: 'page',
+    store: browserStore(wallet.address),
+    onLine: (line) => recorder.add(line),
     // A microtask runs before the next key or click, so the user never acts on an outdated page.
     onChange: () => {
       if (isDue) return

@@ -37,9 +37,8 @@ export class Recorder {
     })
   }
 
-  add(line: Line, session: Session): void {
-    const title = session.titleOf(line.room ?? '')
-    void this.#started.promise.then((transcript) => transcript?.add(line, title))
+  add(line: Line): void {
+    void this.#started.promise.then((transcript) => transcript?.add(line))
   }
 
   forgetLeftRooms(session: Session): void {
