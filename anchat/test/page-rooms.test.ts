@@ -46,6 +46,9 @@ test('messages and drafts stay in their room through a drop, a room change, a re
   ])
   expect(await anna.page.evaluate('JSON.stringify(localStorage)')).not.toContain('a draft')
 
+  await anna.page.reload()
+  await expect.poll(anna.title).toBe(`#${room}`)
+
   anna.network.isUp = true
   await Promise.all([second.settled(), anna.settled()])
   await expect.poll(second.messages).toEqual(['one', 'two'])
@@ -62,7 +65,8 @@ test('a mistyped /join changes nothing, and text that was typed ahead stays with
   await anna.type('/join nowhere')
   await anna.log.getByText('there is no room "nowhere"').waitFor()
   expect(await anna.title()).toBe(`#${room}`)
-  await anna.type('public')
+  await anna.type('/private lair')
+  await anna.page.keyboard.type('public\n')
   await anna.settled()
 
   await bert.type('/create taken')

@@ -110,7 +110,7 @@ test('with a node and a gateway, pages chat, and strangers can only append', {
   expect(await finished(owner, '/private den\nsecret\n/create tea\nhello\n')).toMatchObject({ code: 0 })
 
   const remote = outside.spawn([path('bin/anchat'), 'mallory', '--peers', `${SERVER_ADDRESS}:4001`], options)
-  const piped = await finished(remote, `/join tea\n${'x'.repeat(9_000)}\nhi\n/join den\nfor the den\n`)
+  const piped = await finished(remote, `/join tea\n${'x'.repeat(9_000)}\nhi\n/jion den\nfor the den\n`)
   expect(piped).toMatchObject({ code: 1, output: expect.stringMatching(/ hi\n$/) })
   expect(piped.errors).toContain('failed input: xxx')
 

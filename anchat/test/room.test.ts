@@ -4,7 +4,7 @@ import { newWallet, type Wallet } from '../src/core/wallet.ts'
 import { MemoryLog } from './memory-log.ts'
 
 const texts = (items: readonly Item[]): string[] =>
-  items.map(({ type, body }) => (type === 'message' ? body.text : type))
+  items.map(({ type, body }) => (type !== 'message' ? type : body.kind === 'goodbye' ? 'left' : body.text))
 
 const [anna, bert, carl] = [newWallet(), newWallet(), newWallet()]
 
@@ -103,9 +103,10 @@ describe('a room', () => {
     const ofAnna = await create(initOf(log, anna))
     const ofBert = await open(initOf(log, bert))
     await ofBert.send('text', 'hello')
-    await ofBert.leave()
+    expect(texts(await ofBert.leave())).toEqual(['left'])
+    await expect(ofBert.send('text', 'one more')).rejects.toThrow('you have left')
     expect(texts(await ofAnna.send('text', 'gone?'))).toEqual(['joined', 'hello', 'left', 'gone?'])
-    expect(texts(await ofBert.read())).toEqual(['left'])
+    expect(texts(await ofBert.read())).toEqual([])
     expect(ofAnna.members).toHaveLength(1)
   })
 
@@ -119,7 +120,8 @@ describe('a room', () => {
       if (comesBack) await ofBert.enter()
       const ofAnna = await open(initOf(log, anna))
       await ofAnna.history(1, 1)
-      expect(texts(await ofAnna.send('text', 'hi'))).toEqual(comesBack ? ['hi'] : ['left', 'hi'])
+      expect(texts(await ofAnna.send('text', 'hi'))).toEqual(['hi'])
+      expect(ofAnna.members).toHaveLength(comesBack ? 2 : 1)
       expect(texts(await ofBert.read()).includes('hi')).toBe(comesBack)
     }
   })
@@ -132,7 +134,7 @@ describe('a room', () => {
     await ofBert.leave()
     await ofAnna.send('text', 'lost')
     await (await open({ ...initOf(log, anna), partner: bert.address })).send('text', 'again')
-    expect(texts(await ofBert.read()).slice(-3)).toEqual(['left', 'joined', 'again'])
+    expect(texts(await ofBert.read())).toEqual(['joined', 'again'])
   })
 
   test('a post is added once, whichever device repeats it', async () => {

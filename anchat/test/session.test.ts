@@ -1,4 +1,6 @@
 /** What a user finds after drops, reloads and other people's actions. */
+import { emitKeypressEvents } from 'node:readline'
+import { PassThrough } from 'node:stream'
 import { startCluster } from 'debros/testing'
 import { describe, expect, test, vi } from 'vitest'
 import { temporaryDirectory } from '../../test/unit/cli/temporary-directory.ts'
@@ -10,6 +12,7 @@ import { NetworkRoomLog } from '../src/network-log.ts'
 import { setUp } from '../src/setup.ts'
 import { fileStore } from '../src/terminal/file-store.ts'
 import { inputHandler } from '../src/terminal/input.ts'
+import { fromOneLine, pasteJoiner } from '../src/terminal/paste.ts'
 import { TestDevice, useCluster } from './devices.ts'
 
 useCluster()
@@ -202,8 +205,10 @@ describe('a session', { tags: 'ci' }, () => {
     const { anna, bert, room } = await pair()
     await bert.type('/leave')
     expect([listed(bert), await bert.type('where to?')]).toEqual([[], ['failed']])
+    await expect.poll(() => anna.texts(room, 'event').at(-1)).toBe('left')
     await bert.type(`/join ${room}`)
     await anna.type('one')
+    expect(anna.texts(room, 'event').slice(-2)).toEqual(['left', 'joined'])
     // Without waiting in between.
     await Promise.all(['/leave', `/join ${room}`].map((text) => bert.session.type(text)))
     await anna.type('two')
@@ -237,6 +242,8 @@ describe('a session', { tags: 'ci' }, () => {
     const input = inputHandler(anna.session, () => screen)
     for (const line of [`/private ${room}`, 'secret']) input(line)
     await expect.poll(() => screen.print.mock.calls).toEqual([[`Not sent:\n/private ${room}\nsecret`]])
+    input(' /msg nobody secret')
+    await expect.poll(() => screen.print).toHaveBeenLastCalledWith('Not sent:\n /msg nobody secret')
     for (const line of ['/join nowhere', 'typed ahead']) input(line)
     await expect
       .poll(() => anna.printed.map(({ text }) => text).join())
@@ -244,6 +251,19 @@ describe('a session', { tags: 'ci' }, () => {
     await anna.type(`/join ${room}`, 'end')
     expect(anna.messages(room)).toEqual(['end'])
   })
+})
+
+test('a paste reaches the prompt in one piece, and comes back as it was', () => {
+  const [keys, write] = [new PassThrough(), vi.fn()]
+  emitKeypressEvents(keys)
+  keys.on('keypress', pasteJoiner(write))
+  for (const chunk of ['\x1b[200~/msg carl a\r\tb', '\r/leave\x1b[201~\r'])
+    keys.emit('data', Buffer.from(chunk))
+  expect(write.mock.calls).toEqual([
+    ['/msg carl a␤␉b␤/leave'],
+    ['\r', expect.objectContaining({ name: 'return' })],
+  ])
+  expect(fromOneLine(write.mock.calls[0]![0])).toBe('/msg carl a\n\tb\n/leave')
 })
 
 test("a terminal's store outlasts its process", () => {

@@ -149,7 +149,13 @@ export class Chat {
   /** Resolves once the room is open. */
   async whenOpen(): Promise<Room> {
     if (this.opened !== undefined) return await this.opened
-    throw new ChatError('ROOM_UNKNOWN', 'you are not in a room: /list, then /join ROOM')
+    throw this.notOpen
+  }
+
+  get notOpen(): ChatError {
+    const text =
+      this.name === LOBBY ? 'a room: /list, then /join ROOM' : `${this.title}: join or create it first`
+    return new ChatError('ROOM_UNKNOWN', `you are not in ${text}`)
   }
 
   /** Adds a page of history, and resolves with it. Calls that overlap share one page. */

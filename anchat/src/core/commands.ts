@@ -59,12 +59,21 @@ export const COMMANDS: readonly Command[] = [
   ['/quit', 'close Anchat', () => {}],
 ]
 
+/** A space before a slash makes it a message, unless a command follows: that may be private, and the space a slip. */
+export function isCommand(text: string): boolean {
+  return /^\/(?!\/)/.test(text) || commandOf(/^\s*(\S*)/.exec(text)?.[1] ?? '') !== undefined
+}
+
+function commandOf(word: string): Command | undefined {
+  return COMMANDS.find(([usage]) => usage.split(' ')[0] === word.normalize('NFKC').toLowerCase())
+}
+
 export function run(session: Session, chat: Chat, text: string): Promise<Outcome> {
   const outcomeOf = (result: unknown): Outcome => (result === false ? 'failed' : 'done')
   if (text.trim() === '') return Promise.resolve('done')
-  const [, word, rest = ''] = /^(\/(?!\/)\S*)\s?(.*)$/s.exec(text) ?? []
-  if (word === undefined) return session.post(chat, 'text', checkText(text)).then(outcomeOf)
-  const [usage, , act] = COMMANDS.find(([one]) => one.split(' ')[0] === word.toLowerCase()) ?? []
+  if (!isCommand(text)) return session.post(chat, 'text', checkText(text)).then(outcomeOf)
+  const [, word = '', rest = ''] = /^\s*(\S*)\s?(.*)$/s.exec(text) ?? []
+  const [usage, , act] = commandOf(word) ?? []
   if (usage === undefined || act === undefined) {
     const advice = '/help lists the commands; to send this as a message, begin with a space'
     throw new ChatError('COMMAND_INVALID', `there is no ${harmlessLine(word).slice(0, 40)}; ${advice}`)

@@ -2,6 +2,9 @@
 import { decrypt, encrypt, ownKey } from './seal.ts'
 import type { Wallet } from './wallet.ts'
 
+/** The key of the room that was shown last. */
+export const CURRENT = 'current'
+
 /** Texts by name. All tabs or processes of a wallet share them. A write is stored when it returns, or throws. */
 export interface DeviceStore {
   keys(): Iterable<string>

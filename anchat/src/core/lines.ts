@@ -21,6 +21,7 @@ export function lineOf(room: string, item: Item, names: Names, self: string): Li
   const line = { room, place, from: names.person(author, body.nick || undefined), timeMs }
   const event = (text: string): Line => ({ ...line, kind: 'event', text })
   if (type === 'message') {
+    if (body.kind === 'goodbye') return event('left')
     if (body.kind !== 'nick')
       return { ...line, kind: body.kind === 'action' ? 'action' : 'message', text: harmless(body.text) }
     return event(
@@ -30,7 +31,7 @@ export function lineOf(room: string, item: Item, names: Names, self: string): Li
     )
   }
   const whom = address === self ? 'you' : textOf(names.person(address))
-  if (type === 'left') return event(author === address ? 'left' : `removed ${whom} from this room`)
+  if (type === 'left') return event(`removed ${whom} from this room`)
   if (body.kind === 'change' && body.text === 'create')
     return room.startsWith('@') ? undefined : event('made this room')
   return event(author === address ? 'joined' : `invited ${whom}`)

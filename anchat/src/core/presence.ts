@@ -52,7 +52,7 @@ export class Presence {
     const { client, names } = this.#init
     const members = await client.pubsub().presence(`here/${this.#room.name}`)
     const present = new Set(members.map((member) => this.#recognize(member)))
-    return this.#room.members.map(({ address }) => ({
+    return this.#room.staying.map(({ address }) => ({
       ...names.person(address),
       isHere: present.has(address),
     }))

@@ -291,9 +291,8 @@ export class Room {
     const item = this.#messageOf(bytes, number, this.#epoch)
     if (item === undefined) return []
     this.#noteId(item)
-    if (item.body.kind !== 'goodbye') return [item]
-    this.#noteGoodbye(item)
-    return []
+    if (item.body.kind === 'goodbye') this.#noteGoodbye(item)
+    return [item]
   }
 
   #noteId(record: Pick<Item, 'author' | 'id'> | undefined): void {
@@ -310,7 +309,7 @@ export class Room {
     if (this.#init.partner !== undefined || isBack || !member || !isGoodbye(this.name, member, body.text))
       return
     this.#goodbyes.set(author, body.text)
-    // So that this device enters before it writes again.
+    // So that this device has to enter, if it joins again.
     if (author === this.#init.wallet.address) this.#group = undefined
   }
 
@@ -351,11 +350,11 @@ export class Room {
     this.#group = group
     this.#epochs.push(epoch)
     this.#noteId(epoch.record)
-    if (change.type === 'enter') this.#goodbyes.delete(author)
+    const isBack = change.type === 'enter' && this.#goodbyes.delete(author)
     for (const address of this.#goodbyes.keys()) {
       if (!isIn(membership, address)) this.#goodbyes.delete(address)
     }
-    return this.#itemsOf(epoch)
+    return this.#itemsOf(epoch, isBack)
   }
 
   /**
@@ -386,20 +385,19 @@ export class Room {
     return key && bodyOf(decrypt(record.body, key, this.#context(record.author, 'change', number)))
   }
 
-  #itemsOf(epoch: Epoch): readonly Item[] {
+  /** `isBack`: the change takes its author's goodbye back. */
+  #itemsOf(epoch: Epoch, isBack: boolean): readonly Item[] {
     const { number, record, key } = epoch
     const { author, change, timeMs, messages, membership } = record
     const address = 'address' in change ? change.address : author
-    const joined = membership.members.some((member) => member.address === address && member.since === number)
+    const joined =
+      isBack || membership.members.some((member) => member.address === address && member.since === number)
     if (key === undefined && address !== this.#init.wallet.address) return []
-    if (!joined && change.type !== 'remove') return []
+    // After a goodbye, that is the item.
+    if (!joined && (change.type !== 'remove' || change.goodbye !== undefined)) return []
     const body = this.#bodyOfChange(epoch)
     const nobody: Body = { nick: '', kind: 'change', text: '' }
     const place = [messages, number] as const
-    // The member who left is not the author of this change.
-    if (change.type === 'remove' && change.goodbye !== undefined) {
-      return [{ type: 'left', place, author: address, timeMs, address, body: nobody }]
-    }
     return [{ type: joined ? 'joined' : 'left', place, author, timeMs, address, body: body ?? nobody }]
   }
 
@@ -413,17 +411,25 @@ export class Room {
       while ((this.#epochs[0]?.record.messages ?? 0) > from && (await this.#readBack())) {}
       const messages = await this.#init.log.messages(from, before)
       const items: Item[] = []
+      const leavers = new Set<string>()
       let isReadable = (this.#epochs[0]?.record.messages ?? 0) <= from
       for (const [i, epoch] of this.#epochs.entries()) {
         const to = Math.min(before, this.#epochs[i + 1]?.record.messages ?? before)
         const start = Math.max(from, epoch.record.messages)
         if (epoch.record.messages >= from && epoch.record.messages <= before)
-          items.push(...this.#itemsOf(epoch))
+          items.push(
+            ...this.#itemsOf(
+              epoch,
+              epoch.record.change.type === 'enter' && leavers.delete(epoch.record.author),
+            ),
+          )
         if (epoch.key === undefined && start < to) isReadable = false
         for (let number = start; number < to; number += 1) {
           const item = this.#messageOf(messages[number - from], number, epoch)
-          if (item?.body.kind === 'goodbye') this.#noteGoodbye(item)
-          else if (item !== undefined) items.push(item)
+          if (item !== undefined) items.push(item)
+          if (item?.body.kind !== 'goodbye') continue
+          this.#noteGoodbye(item)
+          leavers.add(item.author)
         }
       }
       return { items, hasMore: from > 0 && isReadable }
@@ -488,6 +494,8 @@ export class Room {
     const { wallet, partner } = this.#init
     const member = this.members.find(({ address }) => address === wallet.address)
     if (kind === 'goodbye' && (member === undefined || this.hasLeft)) return true
+    if (kind !== 'enter' && partner === undefined && this.hasLeft)
+      throw new ChatError('NOT_ALLOWED', `you have left "${this.name}"`)
     const group = this.#group
     if (group === undefined) return (await this.#tryEnter()) && kind === 'enter'
     if (kind === 'enter') return true
@@ -596,6 +604,11 @@ export class Room {
     const init = { room: this.name, number: this.#head.changes, author: this.#init.wallet.address, change }
     if (membershipAfter(this.membership, init) === undefined)
       throw new ChatError('NOT_ALLOWED', whyNot(this.membership, init))
+  }
+
+  /** The members who have not said goodbye. */
+  get staying(): readonly Member[] {
+    return this.members.filter(({ address }) => !this.#goodbyes.has(address))
   }
 
   get members(): readonly Member[] {

@@ -7,7 +7,7 @@
 import { type ClientStatus, DebrosError, type NetworkClient } from 'debros/client'
 import { Chat, type ChatInit, DRAFT, directChatOf, LOBBY } from './chat.ts'
 import { type Outcome, run } from './commands.ts'
-import { Device, type DeviceStore } from './device.ts'
+import { CURRENT, Device, type DeviceStore } from './device.ts'
 import { ChatError, errorText, isUnauthorized } from './errors.ts'
 import { Inbox } from './inbox.ts'
 import type { Line } from './lines.ts'
@@ -85,15 +85,13 @@ export class Session {
     )
     this.outbox = new Outbox({ device, patience, onChange, send: (post) => this.#send(post.room, post) })
     this.#chatInit = {
-      ...{
-        client,
-        wallet,
-        device,
-        patience,
-        onChange,
-        names: this.names,
-        connected: this.#connected.promise,
-      },
+      client,
+      wallet,
+      device,
+      patience,
+      onChange,
+      names: this.names,
+      connected: this.#connected.promise,
       nick: () => this.nick,
       onLine: (line, isOld) => this.#show(line, isOld),
       onArrived: (id) => this.outbox.remove(id),
@@ -102,7 +100,8 @@ export class Session {
     this.#current = this.#chatOf(LOBBY)
     for (const name of device.names(DRAFT)) this.#chatOf(name)
     this.#adopt()
-    this.#current = this.#chats.get(device.get<string>('current') ?? LOBBY) ?? this.#current
+    this.#current = this.#chats.get(device.get<string>(CURRENT) ?? LOBBY) ?? this.#current
+    if (this.#current.name !== LOBBY) device.cache(CURRENT, this.#current.name)
   }
 
   get address(): string {
@@ -132,8 +131,10 @@ export class Session {
     if (await this.#settings.load()) this.outbox.failAll('Not sent: it was typed for another cluster')
     const { nick, current = LOBBY } = this.#settings.values
     if (nick === undefined) this.#settings.change('nick', { nick: this.nick })
-    const isUntouched = this.#device.get('current') === undefined && this.#current.draft === ''
+    const isUntouched =
+      this.#device.get(CURRENT) === undefined && this.#current.draft === '' && !this.#init.isTyping?.()
     if (isUntouched && this.#settings.listed.includes(current)) this.#current = this.#chatOf(current)
+    this.#device.cache(CURRENT, this.#current.name)
     this.#isStarted = true
     this.status = 'connected'
     this.#connected.resolve()
@@ -203,7 +204,7 @@ export class Session {
   select(chat: Chat): void {
     const isOther = chat !== this.#current
     this.#current = chat
-    this.#device.cache('current', chat.name)
+    this.#device.cache(CURRENT, chat.name)
     this.#settings.change('current', { current: chat.name })
     if (isOther && chat.room !== undefined && this.#init.display === 'screen') chat.say(chat.title, 'divider')
     for (const line of this.#unshown.get(chat.name) ?? []) this.#init.onLine?.(line)
@@ -222,14 +223,14 @@ export class Session {
         what,
         chat.whenOpen().then(({ bookmark }) => bookmark),
       )
-    throw new ChatError('ROOM_UNKNOWN', 'you are not in a room: /list, then /join ROOM')
+    throw chat.notOpen
   }
 
   /** Sends a failed post again. */
   retry(chat: Chat, id: string): void {
     const known = this.#bookmarkOf(chat)
     if (known !== undefined || chat.partner !== undefined) this.outbox.retry(id, known)
-    else chat.say(`you are not in this room: /join ${chat.name}`, 'error')
+    else chat.say(chat.notOpen.message, 'error')
   }
 
   /** Prints a page of history, unless the display shows the chat's lines itself. */
@@ -250,13 +251,13 @@ export class Session {
   // Rooms
 
   /** Switches to a room at once, and resolves with whether this wallet is in it. */
-  join(name: string): Promise<boolean> {
+  join(name: string, { mayCreate = false } = {}): Promise<boolean> {
     const chat = this.#chatOf(name)
-    const isListed = this.#settings.listed.includes(name)
     if (chat.room === undefined && !chat.isOpening) {
       return this.#visit(chat, async (init) => {
-        const room = await Room.open(init)
-        if (!isListed || !room.isMember) await room.enter()
+        const room = await (mayCreate ? openOrCreate(init, {}) : Room.open(init))
+        // Somebody who has left may still be a member, and must take the goodbye back.
+        if (!room.isMember || (room.number === undefined && init.bookmark === undefined)) await room.enter()
         return room
       })
     }
@@ -337,8 +338,13 @@ export class Session {
   /** Opens a chat's room unless that is done or under way. With `get`, the room is also listed. */
   #open(chat: Chat, get?: (init: RoomInit) => Promise<Room>): Promise<Room> {
     if (chat.room !== undefined || chat.isOpening) return chat.whenOpen()
+    const { partner } = chat
     return chat.open({
-      get: get ?? openOrCreateDirect,
+      get:
+        get ??
+        (partner === undefined
+          ? Room.open
+          : (init) => openOrCreate(init, { isOpen: false, with: [partner] })),
       read: () => this.#settings.room(chat.name),
       onOpen: (room) => get && this.#list(chat.name, room.bookmark),
     })
@@ -407,7 +413,7 @@ export class Session {
   /** Adds the chats and names that the settings and the outbox have. */
   #adopt(): void {
     this.names.restore(this.#settings.values.names ?? {})
-    if (this.#isStarted || this.#settings.values.nick)
+    if (this.#isStarted || this.#settings.values.nick || this.#init.defaultNick)
       this.names.learn(this.address, this.nick, Number.MAX_SAFE_INTEGER)
     for (const { room } of this.outbox.posts) this.#chatOf(room)
     const listed = this.#settings.listed.map((name) => this.#chatOf(name))
@@ -474,10 +480,10 @@ export class Session {
   }
 }
 
-async function openOrCreateDirect(init: RoomInit): Promise<Room> {
-  if (init.partner === undefined || (await init.log.head()) !== undefined) return await Room.open(init)
-  return await Room.create(init, { isOpen: false, with: [init.partner] }).catch(async (error: unknown) => {
+async function openOrCreate(init: RoomInit, options: RoomOptions): Promise<Room> {
+  if ((await init.log.head()) !== undefined) return await Room.open(init)
+  return await Room.create(init, options).catch(async (error: unknown) => {
     if (!(error instanceof ChatError)) throw error
-    return await Room.open(init) // the other person was faster
+    return await Room.open(init) // somebody else was faster
   })
 }

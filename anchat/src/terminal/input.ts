@@ -1,4 +1,5 @@
 /** Hands the lines of a screen to its session. */
+import { isCommand } from '../core/commands.ts'
 import type { Session } from '../core/session.ts'
 import { harmless } from '../core/text.ts'
 import type { Screen } from './screen.ts'
@@ -10,11 +11,12 @@ export function inputHandler(
   session: Session,
   screen: () => Pick<Screen, 'print' | 'restore' | 'close' | 'isTyping'>,
 ): (text: string) => void {
-  // Pasted lines arrive together. After a rejected `/join`, the others would go to the wrong room.
+  // Some terminals do not mark pastes, whose lines then arrive together. After a rejected `/join`, the others would go to the wrong room.
   let rejected: string[] = []
   const giveBack = (): void => {
     const [first = '', ...others] = rejected
-    if (others.length === 0 && !screen().isTyping) screen().restore(first)
+    // The next message would be appended to a command, and could become a public description.
+    if (others.length === 0 && !isCommand(first) && !screen().isTyping) screen().restore(first)
     else screen().print(`Not sent:\n${harmless(rejected.join('\n'))}`)
     rejected = []
   }

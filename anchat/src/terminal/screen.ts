@@ -4,9 +4,11 @@
  */
 
 import process from 'node:process'
-import { createInterface, type Interface } from 'node:readline'
+import { createInterface, emitKeypressEvents, type Interface } from 'node:readline'
+import { PassThrough } from 'node:stream'
 import { stripVTControlCharacters } from 'node:util'
 import { widthOf } from '../core/text.ts'
+import { fromOneLine, MARK_PASTES, pasteJoiner, toOneLine, UNMARK_PASTES } from './paste.ts'
 
 /** Terminals that support this display everything between the two codes at once. */
 const HOLD = '\x1b[?2026h'
@@ -28,22 +30,34 @@ export class Screen {
   constructor(init: ScreenInit) {
     this.#init = init
     const completer = (line: string): [string[], string] => [[...init.complete(line)], line]
+    // Keys reach readline through `pasteJoiner`, so it only needs to switch the terminal's mode.
+    const setRawMode = (isRaw: boolean): void => {
+      process.stdin.setRawMode(isRaw)
+      process.stdout.write(isRaw ? MARK_PASTES : UNMARK_PASTES)
+    }
     this.#input = createInterface({
-      input: process.stdin,
+      input: Object.assign(new PassThrough(), { setRawMode }),
       output: process.stdout,
       completer,
       historySize: 500,
     })
+    emitKeypressEvents(process.stdin)
+    process.stdin.on(
+      'keypress',
+      pasteJoiner((text, key) => this.#isClosed || this.#input.write(text, key)),
+    )
+    process.stdin.on('end', () => this.close())
     this.#input.on('line', (text) => {
       // The input appears again as a message, with its time.
       const width = widthOf(stripVTControlCharacters(init.prompt())) + widthOf(text)
       const rows = Math.floor(width / (process.stdout.columns || 80)) + 1
       process.stdout.write(`\x1b[${rows}A${CLEAR_BELOW}`)
       this.draw()
-      init.onInput(text)
+      init.onInput(fromOneLine(text))
     })
     this.#input.on('close', () => {
       this.#isClosed = true
+      process.stdout.write(CLEAR_BELOW)
       init.onClose()
     })
     this.#input.on('SIGINT', () => {
@@ -76,7 +90,7 @@ export class Screen {
 
   /** Returns a rejected input to the prompt. */
   restore(text: string): void {
-    if (!this.#isClosed) this.#input.write(text)
+    if (!this.#isClosed) this.#input.write(toOneLine(text))
   }
 
   close(): void {

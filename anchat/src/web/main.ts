@@ -1,5 +1,6 @@
 /** The chat as a web page: a client of the cluster like any other, over a WebSocket. */
 import { newClient } from 'debros/client'
+import { isCommand } from '../core/commands.ts'
 import { errorText } from '../core/errors.ts'
 import { persist } from '../core/retry.ts'
 import { Session } from '../core/session.ts'
@@ -27,15 +28,18 @@ function listen(session: Session): void {
     chat.draft = ''
     const outcome = session.submit(text)
     if (outcome === undefined) chat.draft = text
-    else typed.set(chat.name, [...(typed.get(chat.name) ?? []).filter((one) => one !== text), text])
+    typed.set(chat.name, [...(typed.get(chat.name) ?? []).filter((one) => one !== text), text])
     draw(session)
+    // Otherwise the next message would be appended to it, and could become a public description.
+    if (outcome === undefined && isCommand(text)) input.select()
     find('section').scrollTop = find('section').scrollHeight
     if ((await outcome) !== 'quit') return
     await session.stop()
     location.reload()
   }
   input.onkeydown = (event) => {
-    if (event.isComposing || event.altKey) return
+    // Safari reports the Enter that ends a composition only by this code.
+    if (event.isComposing || event.keyCode === 229 || event.altKey) return
     if (event.key === 'Enter' && !event.shiftKey) {
       event.preventDefault()
       form.requestSubmit()

@@ -1,5 +1,5 @@
 /** The browser's storage, which all tabs share. */
-import type { DeviceStore } from '../core/device.ts'
+import { CURRENT, type DeviceStore } from '../core/device.ts'
 
 export const WALLET = 'anchat wallet'
 
@@ -10,9 +10,11 @@ export function browserStore(address: string): DeviceStore {
   return {
     keys: () =>
       Object.keys(localStorage).flatMap((key) => (key.startsWith(prefix) ? [key.slice(prefix.length)] : [])),
-    get: (key) => localStorage.getItem(prefix + key) ?? undefined,
+    get: (key) => sessionStorage.getItem(prefix + key) ?? localStorage.getItem(prefix + key) ?? undefined,
     set: (key, value) => {
       if (localStorage.getItem(WALLET) !== wallet) throw new Error('you have signed out')
+      // A reload must not move this tab to another tab's room.
+      if (key === CURRENT) sessionStorage.setItem(prefix + key, value)
       localStorage.setItem(prefix + key, value)
     },
     delete: (key) => localStorage.removeItem(prefix + key),
@@ -21,5 +23,6 @@ export function browserStore(address: string): DeviceStore {
 }
 
 export function forgetEverything(): void {
-  for (const key of Object.keys(localStorage)) if (key.startsWith('anchat ')) localStorage.removeItem(key)
+  for (const storage of [localStorage, sessionStorage])
+    for (const key of Object.keys(storage)) if (key.startsWith('anchat ')) storage.removeItem(key)
 }
