@@ -241,6 +241,7 @@ async function checkKeepsAccess({
   throw new DebrosError(
     'CLUSTER_VERSION_MIXED',
     `--access keep needs a finalized upgrade. Nothing was changed. ${remedy}`,
+    { retryable: true },
   )
 }
 
