@@ -4,11 +4,11 @@
  * Only the user changes the current chat, and it changes at once. Input is bound to that chat when it is typed, so
  * nothing that happens later can redirect it.
  */
-import { type ClientStatus, DebrosError, type NetworkClient } from 'debros/client'
+import type { ClientStatus, NetworkClient } from 'debros/client'
 import { Chat, type ChatInit, DRAFT, directChatOf, LOBBY } from './chat.ts'
 import { type Outcome, run } from './commands.ts'
 import { CURRENT, Device, type DeviceStore } from './device.ts'
-import { ChatError, errorText, isUnauthorized } from './errors.ts'
+import { ChatError, errorText } from './errors.ts'
 import { Inbox } from './inbox.ts'
 import type { Line } from './lines.ts'
 import { checkNick, Names } from './names.ts'
@@ -16,6 +16,7 @@ import { inputOf, Outbox } from './outbox.ts'
 import { type Patience, pause } from './retry.ts'
 import { type Bookmark, type Post, Room, type RoomInit, type RoomOptions } from './room.ts'
 import { Settings, VERSION } from './settings.ts'
+import { signIn } from './sign-in.ts'
 import { harmless, harmlessLine } from './text.ts'
 import type { Wallet } from './wallet.ts'
 
@@ -127,7 +128,7 @@ export class Session {
 
   /** Connects, and opens the wallet's rooms. Call it again after a retryable error. */
   async start(): Promise<void> {
-    await this.#signIn()
+    await signIn(this.client, this.#init.wallet)
     if (await this.#settings.load()) this.outbox.failAll('Not sent: it was typed for another cluster')
     const { nick, current = LOBBY } = this.#settings.values
     if (nick === undefined) this.#settings.change('nick', { nick: this.nick })
@@ -218,12 +219,9 @@ export class Session {
     const known = this.#bookmarkOf(chat)
     // A direct chat is named after its two people, so there is no other room of its name.
     if (known !== undefined || chat.partner !== undefined) return this.outbox.add(what, known)
-    if (chat.isOpening)
-      return this.outbox.add(
-        what,
-        chat.whenOpen().then(({ bookmark }) => bookmark),
-      )
-    throw chat.notOpen
+    if (!chat.isOpening) throw chat.notOpen
+    const opened = chat.whenOpen().then(({ bookmark }) => bookmark)
+    return this.outbox.add(what, opened)
   }
 
   /** Sends a failed post again. */
@@ -339,12 +337,10 @@ export class Session {
   #open(chat: Chat, get?: (init: RoomInit) => Promise<Room>): Promise<Room> {
     if (chat.room !== undefined || chat.isOpening) return chat.whenOpen()
     const { partner } = chat
+    const getKnown = (init: RoomInit): Promise<Room> =>
+      partner === undefined ? Room.open(init) : openOrCreate(init, { isOpen: false, with: [partner] })
     return chat.open({
-      get:
-        get ??
-        (partner === undefined
-          ? Room.open
-          : (init) => openOrCreate(init, { isOpen: false, with: [partner] })),
+      get: get ?? getKnown,
       read: () => this.#settings.room(chat.name),
       onOpen: (room) => get && this.#list(chat.name, room.bookmark),
     })
@@ -358,25 +354,6 @@ export class Session {
   }
 
   // Keeping the state together
-
-  /** Signs in with the wallet, unless the client has access already. */
-  async #signIn(): Promise<void> {
-    const { client, wallet } = this.#init
-    const probe = () => client.database().query('SELECT 1 FROM appends')
-    try {
-      await probe().catch(async (error: unknown) => {
-        if (!isUnauthorized(error)) throw error
-        await client.logIn({ address: wallet.address, sign: (text) => wallet.signText(text) })
-        await probe()
-      })
-    } catch (error) {
-      if (!isUnauthorized(error) && !(error instanceof DebrosError && error.code === 'SQL_FAILED'))
-        throw error
-      const advice =
-        'Anchat is not set up on this cluster, or not for you. Its operator can run: anchat --setup'
-      throw new ChatError('NOT_SET_UP', `${advice} (${errorText(error)})`)
-    }
-  }
 
   /** Follows the wallet's other devices, and the people who write to it. */
   async #watch(): Promise<void> {
@@ -434,31 +411,27 @@ export class Session {
 
   #changed(): void {
     if (this.#closing.signal.aborted) return
-    const failed =
-      this.#init.display === 'page' ? undefined : this.outbox.posts.find(({ failure }) => failure)
-    // A terminal cannot keep it on display, so it prints the text.
-    if (failed !== undefined) {
-      const text = `${this.titleOf(failed.room)}: ${failed.failure}${this.#init.display === 'pipe' ? '' : `\n${harmless(inputOf(failed))}`}`
-      this.#show({ kind: 'error', room: failed.room, text, timeMs: Date.now() }, false)
-      this.outbox.remove(failed.id)
-      return
-    }
+    if (this.#init.display !== 'page') this.#printFailures()
     const needed = new Set([...this.#settings.listed, ...this.outbox.posts.map(({ room }) => room)])
     for (const chat of this.rooms) {
       this.#noteProgress(chat)
-      if (
-        !this.#isStarted ||
-        needed.has(chat.name) ||
-        chat === this.#current ||
-        chat.isOpening ||
-        chat.draft !== ''
-      )
-        continue
+      const isInUse = chat === this.#current || chat.isOpening || chat.draft !== ''
+      if (!this.#isStarted || isInUse || needed.has(chat.name)) continue
       chat.close()
       this.#chats.delete(chat.name)
       this.#unshown.delete(chat.name)
     }
     this.#init.onChange?.()
+  }
+
+  /** A terminal cannot keep a failed post on display, so it prints it. A pipe repeats its input itself. */
+  #printFailures(): void {
+    const post = this.outbox.posts.find(({ failure }) => failure)
+    if (post === undefined) return
+    const typed = this.#init.display === 'pipe' ? '' : `\n${harmless(inputOf(post))}`
+    const text = `${this.titleOf(post.room)}: ${post.failure}${typed}`
+    this.#show({ kind: 'error', room: post.room, text, timeMs: Date.now() }, false)
+    this.outbox.remove(post.id) // which comes back here for the next one
   }
 
   #noteProgress(chat: Chat): void {

@@ -10,7 +10,7 @@ import { forgetEverything, WALLET } from './storage.ts'
 const HAS_COPY = 'anchat wallet has a copy'
 
 /** Resolves with the stored wallet, or else with what the user enters. Without a name, the wallet keeps its own. */
-export function signIn(): Promise<{ readonly wallet: Wallet; readonly nick?: string | undefined }> {
+export function getWallet(): Promise<{ readonly wallet: Wallet; readonly nick?: string | undefined }> {
   // Another tab has signed in or out.
   addEventListener('storage', ({ key }) => (key === WALLET || key === null) && location.reload())
   const stored = localStorage.getItem(WALLET)

@@ -4,7 +4,7 @@ import { isCommand } from '../core/commands.ts'
 import { errorText } from '../core/errors.ts'
 import { persist } from '../core/retry.ts'
 import { Session } from '../core/session.ts'
-import { offerAccount, signIn } from './account.ts'
+import { getWallet, offerAccount } from './account.ts'
 import { find } from './dom.ts'
 import { Recorder } from './recorder.ts'
 import { browserStore } from './storage.ts'
@@ -73,7 +73,7 @@ function listen(session: Session): void {
 }
 
 async function main(): Promise<void> {
-  const { wallet, nick } = await signIn()
+  const { wallet, nick } = await getWallet()
   const query = new URLSearchParams(location.search)
   const [peers, url] = ['peers', 'url'].map((name) => query.get(name)?.split(','))
   const client = newClient({
