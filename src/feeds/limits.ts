@@ -1,4 +1,4 @@
-import { DebrosError, FairSlots, SharedLimit } from '../base/index.ts'
+import { DebrosError, SharedLimit } from '../base/index.ts'
 import { PARTS_MAX } from '../sql/portable/index.ts'
 
 export function feedLimit(max: number, what: string): SharedLimit {
@@ -18,6 +18,10 @@ export const FEED_LIMITS = Object.freeze({
   /** The size limits of one page read from a history. */
   pageEntriesMax: 1_000,
   pageBytesMax: 512 * 1024,
+  /** The memory of a state that is being sent: two pages, and the copies of one. */
+  stateBytes: 4 * 1024 * 1024,
+  /** How long an unread state may keep deleted keys on disk. */
+  statePauseMs: 60_000,
   /** Subscriptions per node. */
   subscribersMax: 50_000,
   /** How often an idle subscriber gets a fresh cursor, so that its position stays within the retained history. */
@@ -59,11 +63,6 @@ export const LIVE_QUERY_LIMITS = Object.freeze({
    * large set.
    */
   querySetValuesMax: 1_000,
-  /**
-   * The memory limit for the feeds of one fair share (a group of callers, see `FairSlots`). It covers live query
-   * results, the results of subqueries in security rules, and the rows cached for diffing in restricted callers' feeds.
-   */
-  feedMemoryBytesMax: 512 * 1024 * 1024,
   /** The execution time limit for one run of a query. */
   runMs: 5_000,
   /**
@@ -83,8 +82,10 @@ export const LIVE_QUERY_LIMITS = Object.freeze({
   pageRowsMax: 1_000,
 })
 
-/** The memory budget for all feeds of this process. No fair share gets more than half of it. */
-export const feedMemory = new FairSlots(2 * LIVE_QUERY_LIMITS.feedMemoryBytesMax)
+/** The memory of rows that are kept with a text of each, for comparing. Texts may take two bytes a character, as may values. */
+export function comparedRowsBytes(characters: number, rows: number, columns: number): number {
+  return 4 * characters + rows * (240 + 48 * columns)
+}
 
 /** Limits for offline sync. */
 export const REPLICA_LIMITS = Object.freeze({
@@ -93,6 +94,4 @@ export const REPLICA_LIMITS = Object.freeze({
   partsMax: PARTS_MAX,
   /** The most local replicas whose digests are compared concurrently. The others wait. */
   comparingMax: 2,
-  /** The read-ahead buffer for all slow sync clients together. */
-  aheadBytesMax: 64 * 1024 * 1024,
 })

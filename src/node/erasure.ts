@@ -7,7 +7,7 @@ import { type CallOptions, ERASE_TIMEOUT_MS, type Erased, type GuardedDatabase }
 import type { CatchUp, NamespaceChanges, SystemDatabase } from '../auth/index.ts'
 import type { OffSiteWriter } from '../backup/index.ts'
 import { DebrosError, errorMessage, timerMs } from '../base/index.ts'
-import { pause } from '../base/system/index.ts'
+import { callerMemory, pause } from '../base/system/index.ts'
 import { type CallLimits, type DataDir, limitsOf } from '../cluster/index.ts'
 import type { Rpc } from '../p2p/index.ts'
 import { quoteIdentifier } from '../sql/portable/index.ts'
@@ -105,7 +105,9 @@ export class Erasure {
 
   #enqueue({ index, timeoutMs }: MemberErasure, aborted: AbortSignal | undefined): Promise<MemberErased> {
     const signal = AbortSignal.any([AbortSignal.timeout(timerMs(timeoutMs)), ...(aborted ? [aborted] : [])])
-    const erased = this.#queue.then(() => this.#eraseFiles(index, { timeoutMs, signal }))
+    const erased = this.#queue.then(() =>
+      callerMemory.reclaimingSnapshots(() => this.#eraseFiles(index, { timeoutMs, signal })),
+    )
     this.#queue = erased.catch(() => {})
     return erased
   }

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { Worker } from 'node:worker_threads'
 import { embeddedFile } from '../base/index.ts'
-import { createIoWorkerPool, type OpenIoWorker, planMemory } from '../base/system/index.ts'
+import { createIoWorkerPool, forgetMemoryOf, type OpenIoWorker, planMemory } from '../base/system/index.ts'
 
 /**
  * The size of a worker's young generation heap. It can be small, because requests are short-lived. V8's default grows
@@ -24,12 +24,17 @@ export function openIoWorkers(): OpenIoWorker {
   // same in the executables and in the library build.
   if (import.meta.url.endsWith('.ts')) {
     const module = new URL('./workers/worker.ts', import.meta.url)
-    return createIoWorkerPool(() => new Worker(module, options))
+    return createIoWorkerPool(() => accounted(new Worker(module, options)))
   }
   const file =
     embeddedFile('io-worker.cjs') ?? readFileSync(new URL('../server/io-worker.cjs', import.meta.url))
   const program = file.toString('latin1') // the bundle is pure ASCII
-  return createIoWorkerPool(
-    () => new Worker(program, { ...options, eval: true, execArgv: ['--input-type=commonjs'] }),
+  return createIoWorkerPool(() =>
+    accounted(new Worker(program, { ...options, eval: true, execArgv: ['--input-type=commonjs'] })),
   )
+}
+
+function accounted(worker: Worker): Worker {
+  const { threadId } = worker // which is -1 after the exit
+  return worker.once('exit', () => forgetMemoryOf(threadId))
 }

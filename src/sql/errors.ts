@@ -134,6 +134,12 @@ export function readAbandoned(): DebrosError {
   return new DebrosError('CALL_ABORTED', 'the caller gave up')
 }
 
+export function readDisplaced(): DebrosError {
+  const message =
+    'the result was left unread while the node needed its memory or its old data; run the query again'
+  return new DebrosError('RPC_STREAM_EXPIRED', message)
+}
+
 export function readEnded(): DebrosError {
   return new DebrosError('CALL_ABORTED', 'an operator has ended the statement')
 }

@@ -1,4 +1,5 @@
 export * from './app-link.ts'
+export { bytesTakenBy, callerMemory, forgetMemoryOf } from './caller-memory.ts'
 export {
   CertificateFiles,
   type CertificatePaths,
@@ -21,6 +22,14 @@ export {
 } from './cluster-secret.ts'
 export { diskSpaceOf } from './disk-space.ts'
 export { planMemory } from './memory.ts'
+export {
+  MEMORY_LIMITS,
+  MEMORY_USES,
+  memoryBusy,
+  type Reservation,
+  type ReservationInit,
+  Usage,
+} from './memory-account.ts'
 export { randomLatin1, randomUint32 } from './random.ts'
 export { abortable, BackgroundJob, pause, repeat } from './repeat.ts'
 export {

@@ -4,6 +4,7 @@
  * These sizes differ between nodes, so they must affect only speed, never the result of applying a log entry.
  */
 import { totalmem } from 'node:os'
+import { getHeapStatistics } from 'node:v8'
 
 const MIB = 1024 * 1024
 /** The memory that a busy node needs at the smallest heap sizes, excluding its cache and I/O workers. */
@@ -19,6 +20,8 @@ const AMPLE_BYTES = 1_750 * MIB
 export interface MemoryPlan {
   /** The default size of the page cache. The operating system uses the remaining memory to cache the files on disk. */
   readonly cacheBytes: number
+  /** The limit of the account for callers, see `MemoryAccount`. Most of it ends up on the main thread's heap. */
+  readonly callerBytes: number
   /** V8's semi-space size in MiB, which is a third of each thread's young generation. */
   readonly semiSpaceMb: number
   /** Roughly the garbage that the main thread may accumulate between full collections. */
@@ -39,6 +42,7 @@ export function planMemory(bytes = usableMemoryBytes()): MemoryPlan {
   const spareBytes = Math.max(0, bytes - BASE_BYTES)
   const shares = {
     cacheBytes: Math.floor(bytes >= AMPLE_BYTES ? bytes / 4 : 16 * MIB + spareBytes / 4),
+    callerBytes: Math.floor(Math.min(bytes / 4, getHeapStatistics().heap_size_limit / 2)),
     ioWorkersMax: Math.floor(spareBytes / IO_WORKER_BYTES),
   }
   if (bytes >= AMPLE_BYTES)

@@ -49,16 +49,13 @@ export function toNodeInit(
   }
 }
 
-/** The limit on the total size of in-flight request bodies, as a multiple of the per-request limit. */
-const BODIES_IN_FLIGHT = 4
-
 export function toHttpInit({ http }: NodeConfig, build: BuildInfo): RqliteServerInit {
   const options: Checked<typeof http, RqliteServerInit> = http
   const limits: Checked<typeof http.limits, RqliteLimits> = http.limits
   return {
     ...options,
     advertise: formatHostPort(http.advertise),
-    limits: { ...limits, bodyBytesInFlightMax: BODIES_IN_FLIGHT * limits.bodyBytesMax },
+    limits,
     build,
   }
 }

@@ -132,7 +132,8 @@ export class Feeds {
     const { from } = options
     this.authorize(spec, options)
     if (this.#end !== undefined) throw this.#end
-    const release = this.#subscribers.take(spec.holder ?? this.holderOf(spec, options))
+    const holder = spec.holder ?? this.holderOf(spec, options)
+    const release = this.#subscribers.take(holder)
     const history = this.#historyOf(spec)
     const feed = history.subscribe<Item>({
       since,
@@ -145,6 +146,7 @@ export class Feeds {
       interests,
       state: options.state === true && state ? () => state(this.#appliedIndex) : undefined,
     })
+    feed.holder = holder
     feed.onEnd(release, () => {
       assert(this.#histories.get(name) === (history as unknown), 'a history with subscribers is registered')
       if (history.subscribers === 0) this.#histories.delete(name)

@@ -1,11 +1,23 @@
 /** Pull-based streams that a node produces itself. Unread events are dropped when the stream ends. */
 import type { Feed, FeedEvent } from '../../api/index.ts'
-import { DebrosError, EventStream, toError } from '../../base/index.ts'
+import { DebrosError, EventStream, type Holder, toError } from '../../base/index.ts'
+import { callerMemory } from '../../base/system/index.ts'
+
+/** Smaller events go out without asking for memory. */
+const LARGE_BYTES = 64 * 1024
+/** A server holds events as text, as bytes, and as a frame. */
+const COPIES = 3
 
 export abstract class LocalStream<Event> extends EventStream<Event> {
   #isReading = false
   #end: { readonly error: Error | undefined } | undefined
   readonly #onEnd: (() => void)[] = []
+
+  #ending: AbortController | undefined
+  /** Whose memory the stream uses. */
+  holder: Holder | undefined
+  /** `next` sets this to the size of its events, if they may be large. */
+  protected nextBytes = 0
 
   /** Called before the consumer gets events or an error, see `reauthorize` in `api/access`. An error ends the stream. */
   reauthorize: (() => Promise<void> | undefined) | undefined
@@ -20,6 +32,23 @@ export abstract class LocalStream<Event> extends EventStream<Event> {
     return this.#end !== undefined
   }
 
+  /** Aborted when the stream ends. */
+  protected get ending(): AbortSignal {
+    this.#ending ??= new AbortController()
+    if (this.hasEnded) this.#ending.abort()
+    return this.#ending.signal
+  }
+
+  /** Subscribers share their events, but each has them encoded. The server counts that, once it has done it. */
+  async #makeRoom(): Promise<void> {
+    const room = await callerMemory.reserve(
+      COPIES * this.nextBytes,
+      { use: 'responses', holder: this.holder },
+      this.ending,
+    )
+    setImmediate(() => room.release())
+  }
+
   async read(): Promise<readonly Event[]> {
     if (this.#isReading)
       throw new DebrosError('REQUEST_INVALID', 'the previous call of `read` has not returned yet')
@@ -29,6 +58,8 @@ export abstract class LocalStream<Event> extends EventStream<Event> {
         let events: readonly Event[]
         try {
           events = await this.next()
+          if (this.nextBytes > LARGE_BYTES && events.length > 0) await this.#makeRoom()
+          this.nextBytes = 0
         } finally {
           const waiting = this.hasEnded ? undefined : this.reauthorize?.()
           if (waiting !== undefined) await waiting
@@ -61,6 +92,7 @@ export abstract class LocalStream<Event> extends EventStream<Event> {
   #finish(error: Error | undefined): void {
     if (this.#end !== undefined) return
     this.#end = { error }
+    this.#ending?.abort()
     this.release()
     for (const listener of this.#onEnd.splice(0)) listener()
   }

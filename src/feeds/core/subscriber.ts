@@ -10,6 +10,7 @@ import {
   stateEvent,
 } from '../../api/index.ts'
 import { assert, toError } from '../../base/index.ts'
+import { callerMemory } from '../../base/system/index.ts'
 import { FEED_LIMITS } from '../limits.ts'
 import { cursorOf, type Position } from './cursor.ts'
 import type { HistoryPart } from './history-part.ts'
@@ -17,7 +18,7 @@ import type { Interest } from './interests.ts'
 import { LocalFeed } from './local-feed.ts'
 import type { FeedEntry, FeedState } from './source.ts'
 
-const { pageEntriesMax, pageBytesMax } = FEED_LIMITS
+const { pageEntriesMax, pageBytesMax, stateBytes, statePauseMs } = FEED_LIMITS
 
 export interface SubscribeInit<Item, Change> {
   /**
@@ -64,7 +65,7 @@ export interface SubscribedHistory<Change> {
 interface OpenState<Item> {
   readonly index: number
   readonly pages: AsyncIterator<readonly Item[]>
-  readonly release: (() => void) | undefined
+  readonly release: () => void
 }
 
 /** Caches each entry's event. Subscribers that select the whole entry share that object, so it is encoded only once. */
@@ -83,6 +84,8 @@ export class Subscriber<Item, Change> extends LocalFeed<Item, Change> {
   #state: OpenState<Item> | undefined
   /** The next page of the initial state. It is read ahead, because each event must say whether its page is the last. */
   #part: readonly Item[] | undefined
+  /** The number of the state's pages that the consumer has taken. Undefined while it waits for one. */
+  #stateProgress: number | undefined
   #wake: ((events: readonly FeedEvent<Item, Change>[]) => void) | undefined
   /** Resets to report before anything else. */
   #first: FeedEvent<Item, Change>[] = []
@@ -226,6 +229,7 @@ export class Subscriber<Item, Change> extends LocalFeed<Item, Change> {
       if (changes.length === 0) continue
       events.push(this.#eventOf(entry, changes))
       sizeBytes += entry.sizeBytes
+      this.nextBytes = sizeBytes
       if (events.length >= pageEntriesMax || sizeBytes >= pageBytesMax) return events
     }
     this.#index = Math.max(this.#index, part.through)
@@ -243,9 +247,12 @@ export class Subscriber<Item, Change> extends LocalFeed<Item, Change> {
   }
 
   async #nextOfState(): Promise<readonly FeedEvent<Item, Change>[]> {
+    const taken = this.#stateProgress ?? 0
+    this.#stateProgress = undefined
     const state = this.#state ?? (await this.#openState())
     const items = this.#part ?? (await nextPage(state.pages)) ?? []
     this.#part = await nextPage(state.pages)
+    this.#stateProgress = taken + 1
     const isLast = this.#part === undefined
     const events: FeedEvent<Item, Change>[] = [
       stateEvent(this.#cursorAt(state.index, !isLast), items, isLast),
@@ -262,10 +269,25 @@ export class Subscriber<Item, Change> extends LocalFeed<Item, Change> {
     const { state } = this.#init
     this.#needsState = false
     assert(state !== undefined && this.#state === undefined, 'a state was asked for, and is not open yet')
-    const opened = await state()
-    const { index, release } = opened
-    const pages = opened.pages[Symbol.asyncIterator]()
-    const begun = { index, pages, release }
+    const giveWay = (): void => {
+      this.#releaseState()
+      this.#reset('history-gone', 'the state was left unread, so it comes again')
+    }
+    const caller = { progress: () => this.#stateProgress, giveWay, pinsForMs: statePauseMs }
+    const memory = await callerMemory.reserve(
+      stateBytes,
+      { use: 'responses', holder: this.holder, caller },
+      this.ending,
+    )
+    const opened = await state().catch((error: unknown) => {
+      memory.release()
+      throw error
+    })
+    const release = (): void => {
+      memory.release()
+      opened.release?.()
+    }
+    const begun = { index: opened.index, pages: opened.pages[Symbol.asyncIterator](), release }
     this.#state = begun
     if (this.hasEnded) this.#releaseState()
     return begun
@@ -274,8 +296,9 @@ export class Subscriber<Item, Change> extends LocalFeed<Item, Change> {
   #releaseState(): void {
     const state = this.#state
     this.#state = undefined
+    this.#part = undefined
     state?.pages.return?.().catch(() => {}) // nobody needs the rest
-    state?.release?.()
+    state?.release()
   }
 
   protected release(): void {

@@ -78,7 +78,7 @@ export class LiveQueries {
       await opened.started
       await opened.reach(since)
       const has = from === undefined ? 'nothing' : await this.#knownWith(from, opened, { namespace, caller })
-      return new LiveFeed(opened, { has, log: this.#components.log, check })
+      return new LiveFeed(opened, { has, log: this.#components.log, check, holder: init.holder })
     })
   }
 

@@ -19,13 +19,14 @@ import {
   rowListOf,
   stateEvent,
 } from '../../api/index.ts'
-import { assert, DebrosError, type SqlErrorDetails, toError, Waker } from '../../base/index.ts'
+import { assert, DebrosError, type Holder, type SqlErrorDetails, toError, Waker } from '../../base/index.ts'
+import { callerMemory, memoryBusy, type Reservation } from '../../base/system/index.ts'
 import { monotonicMs, type SqlMachine, type SqlResult, type SqlStatement } from '../../sql/index.ts'
 import type { RowCaller } from '../../sql/portable/index.ts'
 import { cursorOf, parseCursor } from '../core/cursor.ts'
 import { LocalFeed } from '../core/local-feed.ts'
 import type { FeedEntry } from '../core/source.ts'
-import { feedMemory, LIVE_QUERY_LIMITS } from '../limits.ts'
+import { comparedRowsBytes, LIVE_QUERY_LIMITS } from '../limits.ts'
 import { VisibleChanges, type VisibleChangesInit } from '../rows/visible-changes.ts'
 
 const { pageRowsMax, queuedMs, resultBytesMax, rowsMax, runMs } = LIVE_QUERY_LIMITS
@@ -47,6 +48,8 @@ export interface LiveQueryInit extends VisibleChangesInit {
 interface LiveResult extends RowList {
   readonly index: number
   readonly timeMs: number
+  /** The length of all its rows as text. */
+  readonly characters: number
 }
 
 export class LiveQuery {
@@ -61,7 +64,9 @@ export class LiveQuery {
    * index.
    */
   #preparedAt = 0
-  #releaseMemory: (() => void) | undefined
+  readonly #memory: Reservation
+  /** The memory of the earlier results that slow subscribers still have to compare with. */
+  readonly #earlier = new Map<RowList['rows'], Reservation>()
   #knowsTables = false
   #result: LiveResult | undefined
   /** The present result has been valid since this index. */
@@ -75,6 +80,7 @@ export class LiveQuery {
   constructor(components: LiveQueryComponents, init: LiveQueryInit) {
     this.#components = components
     this.#init = init
+    this.#memory = callerMemory.open({ use: 'feeds', holder: init.holder })
     this.#changes = new VisibleChanges({ ...init, takeQuery: undefined }, () => true)
     this.started = this.#start()
     this.started.catch(() => {}) // its subscribers get the error
@@ -143,7 +149,7 @@ export class LiveQuery {
   stop(reason: Error = ended()): void {
     if (this.#changes.signal.aborted) return
     this.#changes.stop(reason)
-    this.#releaseMemory?.()
+    for (const memory of [this.#memory, ...this.#earlier.values()]) memory.release()
     this.#components.onEnded()
   }
 
@@ -226,27 +232,42 @@ export class LiveQuery {
     const { index, results } = await sql.queryAt(namespace, [statement], { ...options, publicCaller, caller })
     const [result] = results
     const list = listOf(result)
-    this.#reserve(list)
+    const [earlierBytes, characters] = [this.#memory.bytes, this.#reserve(list)]
     const at = Math.max(before, index)
     this.#changes.hasRun(at, result !== undefined && 'time' in result ? result.time * 1_000 : 0)
     this.unchangedSince = at
     const known = this.#result
     const { rows, keys, columns } = known !== undefined && areListsEqual(known, list) ? known : list
-    this.#result = { rows, keys, columns, index: at, timeMs }
+    this.#result = { rows, keys, columns, index: at, timeMs, characters }
     for (const feed of this.#feeds) feed.wake()
+    if (known !== undefined && known.rows !== rows) this.#keepEarlier(known.rows, earlierBytes)
   }
 
-  /** Reserves memory for a new result, and releases the reservation of the previous result. */
-  #reserve({ keys }: RowList): void {
-    const bytes = keys.reduce((sum, { length }) => sum + length, 0)
-    if (bytes > resultBytesMax)
+  /** Reserves memory for a new result instead of the previous one, and returns its length as text. */
+  #reserve({ keys, rows }: RowList): number {
+    const characters = keys.reduce((sum, { length }) => sum + length, 0)
+    if (characters > resultBytesMax)
       throw failed(`its result takes more than ${resultBytesMax} bytes: select less`)
     this.#changes.signal.throwIfAborted()
-    this.#releaseMemory?.()
-    this.#releaseMemory = feedMemory.take(this.#init.holder, bytes)
-    if (this.#releaseMemory !== undefined) return
-    const message = "live queries have used up their share of this node's memory; close some, or select less"
-    throw new DebrosError('RPC_BUSY', message, { retryable: true })
+    if (this.#memory.tryResize(comparedRowsBytes(characters, rows.length, Object.keys(rows[0] ?? {}).length)))
+      return characters
+    throw memoryBusy()
+  }
+
+  /** Counts a replaced result until no subscriber has it, or its memory is needed. They then get all rows again. */
+  #keepEarlier(rows: RowList['rows'], bytes: number): void {
+    const forget = (old: RowList['rows']): void => {
+      for (const feed of this.#feeds) feed.forget(old)
+      if (this.#difference?.from.rows === old) this.#difference = undefined
+      this.#earlier.get(old)?.release()
+      this.#earlier.delete(old)
+    }
+    const needed = new Set([...this.#feeds].map(({ seenRows }) => seenRows))
+    for (const old of this.#earlier.keys()) if (!needed.has(old)) forget(old)
+    const caller = { progress: () => 0, giveWay: () => forget(rows) }
+    const memory = callerMemory.open({ use: 'responses', holder: this.#init.holder, caller })
+    this.#earlier.set(rows, memory)
+    memory.resize(bytes)
   }
 }
 
@@ -276,6 +297,7 @@ export interface LiveFeedInit {
   readonly log: string
   /** Throws if the caller has lost the right to subscribe. */
   readonly check: () => void
+  readonly holder: Holder | undefined
 }
 
 /** One subscriber of a query. */
@@ -284,6 +306,7 @@ export class LiveFeed extends LocalFeed<RowValues, LiveChange> {
   readonly #init: LiveFeedInit
   /** The last result that the reader saw. */
   #seen: LiveResult | undefined
+  #has: LiveFeedInit['has']
   #intervalMs = 0
   readonly #waker = new Waker()
 
@@ -291,7 +314,20 @@ export class LiveFeed extends LocalFeed<RowValues, LiveChange> {
     super()
     this.#query = query
     this.#init = init
+    this.#has = init.has
+    this.holder = init.holder
     query.add(this)
+  }
+
+  get seenRows(): RowList['rows'] | undefined {
+    return this.#seen?.rows
+  }
+
+  /** Gives up a result. If it was the last that the reader saw, a reset follows. */
+  forget(rows: RowList['rows']): void {
+    if (this.#seen?.rows !== rows) return
+    this.#seen = undefined
+    this.#has = 'another one'
   }
 
   protected async next(): Promise<readonly Event[]> {
@@ -306,15 +342,17 @@ export class LiveFeed extends LocalFeed<RowValues, LiveChange> {
 
   #unsent(): readonly Event[] {
     const { result, intervalMs } = this.#query
-    const { has, log } = this.#init
+    const [has, { log }] = [this.#has, this.#init]
     const seen = this.#seen
     this.#seen = result
     if (seen === undefined) {
       const live = liveEvent(cursorOf(result.index, { log }))
       if (has === 'this') return [live]
+      this.nextBytes = result.characters
       return [...(has === 'nothing' ? [] : [this.#resetAt(result)]), ...stateOf(result, log), live]
     }
     const difference = this.#query.differenceFrom(seen)
+    this.nextBytes = result.characters * Math.min(1, difference.length / (result.rows.length || 1))
     const isToldInterval = intervalMs === this.#intervalMs
     this.#intervalMs = intervalMs
     if (!isToldInterval) return [changesAt(result, [...difference, { kind: 'throttled', intervalMs }], log)]
@@ -322,7 +360,7 @@ export class LiveFeed extends LocalFeed<RowValues, LiveChange> {
   }
 
   #resetAt({ index }: LiveResult): Event {
-    const { has, log } = this.#init
+    const [has, { log }] = [this.#has, this.#init]
     const cursor = cursorOf(index, { log, isPartial: true })
     if (has === 'other data') {
       const message = 'the cluster was recovered, or the cursor is from another one'

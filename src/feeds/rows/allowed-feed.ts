@@ -13,9 +13,10 @@ import {
   stateEvent,
   type TableRow,
 } from '../../api/index.ts'
+import { callerMemory, memoryBusy, type Reservation } from '../../base/system/index.ts'
 import { cursorOf } from '../core/cursor.ts'
 import { LocalFeed } from '../core/local-feed.ts'
-import { feedMemory, LIVE_QUERY_LIMITS } from '../limits.ts'
+import { comparedRowsBytes, LIVE_QUERY_LIMITS } from '../limits.ts'
 import {
   type AllowedRows,
   type AllowedRowsInit,
@@ -44,12 +45,14 @@ export class AllowedFeed extends LocalFeed<TableRow, RowChange> {
   /** The rows that the subscriber has. Undefined if they are too many to keep. */
   #rows: AllowedRows['rows'] | undefined
   #bytes = 0
-  #releaseMemory: (() => void) | undefined
+  readonly #memory: Reservation
   #first: Event[] = []
 
   constructor(init: AllowedFeedInit) {
     super()
     this.#init = init
+    this.holder = init.holder
+    this.#memory = callerMemory.open({ use: 'feeds', holder: init.holder })
     this.#visible = new VisibleChanges(init, init.selection.hasTable)
   }
 
@@ -72,22 +75,19 @@ export class AllowedFeed extends LocalFeed<TableRow, RowChange> {
     return found
   }
 
-  /**
-   * Caches the subscriber's rows for diffing, if they fit. The cache normally counts against the feed memory budget. A
-   * feed that rereads its tables after each change is exempt, because it cannot work without the cache. The number of
-   * such feeds is limited instead.
-   */
+  /** Caches the subscriber's rows for diffing, if they fit. A feed that rereads its tables after each change needs that. */
   #keep(rows: AllowedRows['rows'], bytes: number): void {
-    const { isRereading } = this.#visible
-    const fits = rows.size <= rowsMax && bytes <= resultBytesMax && !this.hasEnded
-    this.#releaseMemory?.()
-    this.#releaseMemory = fits && !isRereading ? feedMemory.take(this.#init.holder, bytes) : undefined
-    this.#rows = fits && (isRereading || this.#releaseMemory !== undefined) ? rows : undefined
+    const isSmall = rows.size <= rowsMax && bytes <= resultBytesMax && !this.hasEnded
+    const fits = isSmall && this.#memory.tryResize(memoryOf(rows, bytes))
+    if (isSmall && !fits && this.#visible.isRereading) throw memoryBusy()
+    if (!fits) this.#memory.resize(0)
+    this.#rows = fits ? rows : undefined
     this.#bytes = bytes
   }
 
   protected async next(): Promise<readonly Event[]> {
     const events = this.#first.splice(0)
+    if (events.length === 0 && this.#rows === undefined) this.#memory.resize(0)
     for (const step of events.length > 0 ? [] : await this.#visible.next()) {
       if (step.type === 'live') continue
       const filtered = step.type === 'changes' ? this.#filtered(step) : undefined
@@ -134,6 +134,10 @@ export class AllowedFeed extends LocalFeed<TableRow, RowChange> {
     const cursor = this.#cursorAt(rows)
     const events: Event[] = reset === undefined ? [] : [resetEvent(cursor, reset.reason, reset.message)]
     if (wantsState) {
+      // The rows are held until the subscriber reads them.
+      if (!this.#memory.tryResize(Math.min(memoryOf(rows.rows, rows.bytes), callerMemory.limitBytes)))
+        throw memoryBusy()
+      this.nextBytes = rows.bytes
       const items = [...rows.rows.values()]
         .filter(({ table, values, rowId }) => selection.meets(table, values, rowId))
         .map(({ table, rowId, values }): TableRow => ({ table, rowId, values }))
@@ -154,8 +158,13 @@ export class AllowedFeed extends LocalFeed<TableRow, RowChange> {
 
   protected release(): void {
     this.#visible.stop()
-    this.#releaseMemory?.()
+    this.#memory.release()
   }
+}
+
+function memoryOf(rows: AllowedRows['rows'], characters: number): number {
+  const [first] = rows.values()
+  return comparedRowsBytes(characters, rows.size, Object.keys(first?.values ?? {}).length)
 }
 
 function bytesOf(rows: AllowedRows['rows']): number {

@@ -11,6 +11,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Cursor } from '../../api/index.ts'
 import type { Holder } from '../../base/index.ts'
+import { callerMemory } from '../../base/system/index.ts'
 import {
   DEVICES_TABLE,
   RULED_QUESTIONS,
@@ -25,7 +26,7 @@ import { quoteIdentifier, type RowCaller } from '../../sql/portable/index.ts'
 import { parseCursor } from '../core/cursor.ts'
 import type { Interest } from '../core/interests.ts'
 import type { HistoryReader, Watch } from '../core/subscriber.ts'
-import { feedMemory, LIVE_QUERY_LIMITS } from '../limits.ts'
+import { LIVE_QUERY_LIMITS } from '../limits.ts'
 import { Rerun } from './rerun.ts'
 import {
   allRows,
@@ -152,12 +153,12 @@ export class VisibleChanges extends Rerun<SyncedEvent> {
     const sets = [...rules.values()].flatMap((rule) => rule?.sets ?? [])
     const { found } = await this.#compute(sets, valuesMax)
     let bytes = 0
-    for (const keys of found) for (const key of keys ?? []) bytes += key.length + VALUE_BYTES
-    const releaseMemory = feedMemory.take(holder, bytes)
-    this.#releases.push(releaseMemory)
-    for (const [i, { keys }] of sets.entries()) for (const key of found[i] ?? []) keys.add(key)
-    const isKnown = (set: CallerSet): boolean =>
-      releaseMemory !== undefined && found[sets.indexOf(set)] !== undefined
+    for (const keys of found) for (const key of keys ?? []) bytes += 2 * key.length + VALUE_BYTES
+    const memory = callerMemory.open({ use: 'feeds', holder })
+    const fits = memory.tryResize(bytes)
+    this.#releases.push(() => memory.release())
+    for (const [i, { keys }] of fits ? sets.entries() : []) for (const key of found[i] ?? []) keys.add(key)
+    const isKnown = (set: CallerSet): boolean => fits && found[sets.indexOf(set)] !== undefined
     const others = unfiltered([...rules].flatMap(([name, rule]) => (rule?.sets.every(isKnown) ? [] : [name])))
     const filtered = [...rules].flatMap(([name, rule]) => (rule && !others.includes(name) ? [rule] : []))
     this.isRereading = others.length > 0

@@ -185,7 +185,7 @@ export class ReplicaFeed extends LocalStream<ReplicaMessage> {
       before = applied()
       return this.#pieces(onlyDescribes)
     }
-    for await (const piece of readAhead(inTurn(begin, sharer, visible.signal))) {
+    for await (const piece of readAhead(inTurn(begin, sharer, visible.signal), holder)) {
       if (piece.type === 'schema') {
         const tables = this.#describe(piece)
         if (tables.length > 0) yield [{ type: 'schema', tables }]

@@ -1,5 +1,6 @@
 /** Shares the reader threads among the local replicas whose tables are being read. */
-import { DebrosError, FairScheduler, type Sharer, Waker } from '../../base/index.ts'
+import { DebrosError, FairScheduler, type Holder, type Sharer, Waker } from '../../base/index.ts'
+import { callerMemory, memoryBusy } from '../../base/system/index.ts'
 import type { ReplicaPiece } from '../../sql/index.ts'
 import { REPLICA_LIMITS } from '../limits.ts'
 
@@ -52,29 +53,35 @@ export async function* inTurn(
   }
 }
 
-/** The read-ahead bytes buffered by all sync feeds of this process. */
-export const ahead = { bytes: 0 }
-
 /**
  * Buffers chunks ahead of a slow client, to free the reader thread sooner: the thread stays occupied until all chunks
  * are read.
  */
 export async function* readAhead(
   pieces: AsyncIterable<ReplicaPiece>,
-  { aheadBytesMax } = REPLICA_LIMITS,
+  holder: Holder | undefined,
+  bytesMax = callerMemory.limitBytes / 8,
 ): AsyncGenerator<ReplicaPiece, void> {
   const waiting: ReplicaPiece[] = []
   let end: { readonly error?: unknown } | undefined
   const hasRoom = new Waker()
   const hasData = new Waker()
+  let [bytes, taken] = [0, 0]
+  const giveWay = (): void => {
+    waiting.length = 0
+    end = { error: memoryBusy() }
+    hasRoom.wake()
+  }
+  const caller = { progress: () => (waiting.length > 0 ? taken : undefined), giveWay }
+  const memory = callerMemory.open({ use: 'responses', holder, caller })
   const read = async (): Promise<void> => {
     for await (const piece of pieces) {
       if (end !== undefined) return
       waiting.push(piece)
-      ahead.bytes += sizeOf(piece)
+      bytes += sizeOf(piece)
       hasData.wake()
-      // Apply backpressure when the shared buffer is full. Each feed may always buffer one chunk, so that none starves.
-      while (end === undefined && waiting.length > 0 && ahead.bytes > aheadBytesMax) {
+      // Apply backpressure when there is no more memory. Each feed may always buffer one chunk, so that none starves.
+      while (end === undefined && waiting.length > 0 && (bytes > bytesMax || !memory.tryResize(bytes))) {
         await hasRoom.next()
       }
     }
@@ -88,7 +95,9 @@ export async function* readAhead(
     for (;;) {
       const piece = waiting.shift()
       if (piece !== undefined) {
-        ahead.bytes -= sizeOf(piece)
+        bytes -= sizeOf(piece)
+        taken++
+        memory.resize(bytes)
         hasRoom.wake()
         yield piece
       } else if (end === undefined) await hasData.next()
@@ -97,7 +106,7 @@ export async function* readAhead(
     }
   } finally {
     end ??= {}
-    for (const piece of waiting.splice(0)) ahead.bytes -= sizeOf(piece)
+    memory.release()
     hasRoom.wake()
   }
 }

@@ -72,7 +72,7 @@ export class ClientSession {
     this.#components = components
     this.#init = init
     this.#refusal = init.refusal
-    this.#load = new SessionLoad(init.load, init.limits)
+    this.#load = new SessionLoad(init.load, init.limits, () => this.#answerer)
     this.#answerer = new Answerer(
       { stream: init.stream, allows: () => true, logger: components.logger },
       {
@@ -204,7 +204,10 @@ export class ClientSession {
     const { identity } = this.#node
     const principal = await this.#identify(presented)
     try {
-      if (principal !== LOGGING_IN) this.#releaseSlot ??= this.#init.takeSlot(identity.holderOf?.(principal))
+      if (principal !== LOGGING_IN) {
+        this.#load.holder = identity.holderOf?.(principal)
+        this.#releaseSlot ??= this.#init.takeSlot(this.#load.holder)
+      }
     } catch (error) {
       if (error instanceof DebrosError) this.#refusal = error
       throw error

@@ -17,16 +17,13 @@ export const CLIENT_LIMITS = Object.freeze({
   callsMax: 1_024,
   /** Maximum request size, large enough for a write with 32 MiB of parameters. */
   requestBytesMax: 33 * 1024 * 1024,
-  /** Bytes of requests being received or handled, per connection and in total. */
+  /** Bytes of requests being received or handled, per connection. */
   requestsBytesMax: 64 * 1024 * 1024,
-  allRequestsBytesMax: 128 * 1024 * 1024,
   /** Maximum request bytes on a connection whose credential has not been verified yet. */
   unknownRequestsBytesMax: 1024 * 1024,
-  /** Bytes of responses waiting to be sent, per connection and in total. */
+  /** Bytes of responses waiting to be sent, per connection. */
   responsesBytesMax: 64 * 1024 * 1024,
-  allResponsesBytesMax: 256 * 1024 * 1024,
-  /** Chunked uploads: their total size, and how long an upload is kept after its last chunk. */
-  uploadsBytesMax: 128 * 1024 * 1024,
+  /** How long a chunked upload is kept after its last chunk. */
   uploadIdleMs: 300_000,
   /** Timeout for the first frame, which presents a credential. */
   greetingMs: 10_000,

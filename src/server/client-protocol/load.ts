@@ -1,14 +1,18 @@
-/** Counts and limits the memory that clients' calls hold: per connection, and for the node across all its threads. */
-import { type Counters, DebrosError } from '../../base/index.ts'
-import type { SharedCounts } from '../../base/system/index.ts'
-import { addLoads, type CallLoad, NO_LOAD } from '../../wire/rpc/index.ts'
+/** Counts clients' calls, and the memory that they hold: per connection, and in the node's account. */
+import { type Counters, DebrosError, type Holder } from '../../base/index.ts'
+import { callerMemory, memoryBusy, type SharedCounts, Usage } from '../../base/system/index.ts'
+import { type Answerer, addLoads, type CallLoad, NO_LOAD } from '../../wire/rpc/index.ts'
 import type { ClientLimits } from './limits.ts'
 
 /** The counters shared between threads. `stopping` is a flag, set to 1 once the main thread rejects new calls. */
-export const COUNTED = ['calls', 'requestBytes', 'responseBytes', 'stopping'] as const
+export const COUNTED = ['calls', 'stopping'] as const
 
-/** The fraction of the node's limits guaranteed to each connection, so that large calls cannot starve small ones. */
-const GUARANTEED = 1 / 1_024
+/** A request is held as it arrived, decoded, and as a log entry. */
+const COPIES = 3
+/** Less than this may be only pings. */
+const PROGRESS_BYTES = 16 * 1024
+/** A full node still sends responses up to this size. */
+const SMALL_BYTES = 64 * 1024
 
 export type ClientCounts = SharedCounts<(typeof COUNTED)[number]>
 
@@ -18,41 +22,62 @@ export function countCall(counters: Counters, beganMs: number): void {
   counters.add('clients', 'call_ms', performance.now() - beganMs)
 }
 
-/** The load of all clients. Each thread has an instance, and they share their counts. */
+/** The calls of all clients. Each thread has an instance, and they share their counts. */
 export class NodeLoad {
   readonly #counts: ClientCounts
-  #own = NO_LOAD
+  #own = 0
 
   constructor(counts: ClientCounts) {
     this.#counts = counts
   }
 
-  add(change: CallLoad): void {
-    this.#own = addLoads(this.#own, change)
-    if (change.calls !== 0) this.#counts.set('calls', this.#own.calls)
-    if (change.requestBytes !== 0) this.#counts.set('requestBytes', this.#own.requestBytes)
-    if (change.responseBytes !== 0) this.#counts.set('responseBytes', this.#own.responseBytes)
+  add(calls: number): void {
+    this.#own += calls
+    if (calls !== 0) this.#counts.set('calls', this.#own)
   }
 
-  total(what: keyof CallLoad): number {
-    return this.#own[what] + this.#counts.others(what)
+  get calls(): number {
+    return this.#own + this.#counts.others('calls')
   }
 }
 
+type Connection = Pick<Answerer, 'abort' | 'bytesReceived' | 'bytesSent' | 'dropResponses' | 'isReceiving'>
+
 /** The load of one connection in one thread. */
 export class SessionLoad {
+  /** Whose memory it is, once that is known. */
+  holder: Holder | undefined
   readonly #node: NodeLoad
   readonly #limits: ClientLimits
+  readonly #requests: Usage
+  readonly #responses: Usage
   #load = NO_LOAD
 
-  constructor(node: NodeLoad, limits: ClientLimits) {
+  constructor(node: NodeLoad, limits: ClientLimits, connection: () => Connection) {
     this.#node = node
     this.#limits = limits
+    const sender = {
+      progress: () =>
+        connection().isReceiving ? Math.floor(connection().bytesReceived / PROGRESS_BYTES) : undefined,
+      giveWay: () => connection().abort('the client does not send, and its memory is needed'),
+    }
+    const reader = {
+      progress: () => Math.floor(connection().bytesSent / PROGRESS_BYTES),
+      giveWay: () => connection().dropResponses(memoryBusy('unknown')),
+    }
+    this.#requests = new Usage(callerMemory, () => ({ use: 'requests', holder: this.holder, caller: sender }))
+    this.#responses = new Usage(callerMemory, () => ({
+      use: 'responses',
+      holder: this.holder,
+      caller: reader,
+    }))
   }
 
   add(change: CallLoad): void {
     this.#load = addLoads(this.#load, change)
-    this.#node.add(change)
+    this.#node.add(change.calls)
+    if (change.requestBytes !== 0) this.#requests.set(memoryOfRequests(this.#load.requestBytes))
+    if (change.responseBytes !== 0) this.#responses.set(this.#load.responseBytes)
   }
 
   /**
@@ -67,24 +92,16 @@ export class SessionLoad {
     }
     const { calls, requestBytes } = this.#load
     const ownMax = isKnown ? limits.requestsBytesMax : limits.unknownRequestsBytesMax
-    const isBusy =
-      calls >= limits.callsMax ||
-      requestBytes + sizeBytes > ownMax ||
-      (this.#node.total('requestBytes') + sizeBytes > limits.allRequestsBytesMax &&
-        !(isKnown && requestBytes + sizeBytes <= limits.allRequestsBytesMax * GUARANTEED))
-    return isBusy ? new DebrosError('RPC_BUSY', 'too many calls in progress', { retryable: true }) : undefined
+    if (calls >= limits.callsMax || requestBytes + sizeBytes > ownMax)
+      return new DebrosError('RPC_BUSY', 'too many calls in progress', { retryable: true })
+    const fits =
+      sizeBytes < PROGRESS_BYTES || this.#requests.trySet(memoryOfRequests(requestBytes + sizeBytes))
+    return fits ? undefined : memoryBusy()
   }
 
   /** Whether a response of this size fits in the send queue. */
   hasRoom(bytes: number): boolean {
-    return this.#load.responseBytes + bytes <= this.#limits.responsesBytesMax && this.#nodeHasRoom(bytes)
-  }
-
-  #nodeHasRoom(bytes: number): boolean {
-    const { allResponsesBytesMax: max } = this.#limits
-    return (
-      this.#load.responseBytes + bytes <= max * GUARANTEED || this.#node.total('responseBytes') + bytes <= max
-    )
+    return this.#load.responseBytes + bytes <= this.#limits.responsesBytesMax && nodeHasRoom(bytes)
   }
 
   /**
@@ -92,17 +109,20 @@ export class SessionLoad {
    * is pending.
    */
   hold(bytes: number): () => void {
-    const { allResponsesBytesMax } = this.#limits
-    if (bytes > allResponsesBytesMax) {
-      const message = `the result has ${bytes} bytes; the limit is ${allResponsesBytesMax}`
-      throw new DebrosError('RPC_RESPONSE_TOO_LARGE', message, { outcome: 'unknown' })
-    }
     const isFirst = this.#load.responseBytes === 0
-    if (!(isFirst ? this.#nodeHasRoom(bytes) : this.hasRoom(bytes))) {
+    if (!(isFirst ? nodeHasRoom(bytes) : this.hasRoom(bytes))) {
       const message = 'too many results are waiting to be read'
       throw new DebrosError('RPC_BUSY', message, { retryable: true, outcome: 'unknown' })
     }
     this.add({ ...NO_LOAD, responseBytes: bytes })
     return () => this.add({ ...NO_LOAD, responseBytes: -bytes })
   }
+}
+
+function memoryOfRequests(bytes: number): number {
+  return Math.min(COPIES * bytes, callerMemory.limitBytes)
+}
+
+function nodeHasRoom(bytes: number): boolean {
+  return bytes <= SMALL_BYTES || !callerMemory.isFullWith(bytes)
 }

@@ -1,17 +1,16 @@
 /**
  * Chunked uploads (see `ClientUpload`). They survive a reconnect, and count against their caller's fair share of the
- * memory budget.
+ * node's memory. One that is left alone gives way, and is then sent again.
  */
-import { DebrosError, FairSlots } from '../../base/index.ts'
+import { DebrosError } from '../../base/index.ts'
+import { callerMemory } from '../../base/system/index.ts'
 import { ClientUpload, ClientUploaded, decodeFrame, malformed } from '../../wire/index.ts'
 import { type ClientMethod, NO_RESULT } from './client-call.ts'
 import { CLIENT_LIMITS } from './limits.ts'
 
-/** The minimum that an upload is charged against the memory budget, which bounds the number of small uploads. */
+/** The minimum that an upload is charged in memory, which bounds the number of small uploads. */
 const COUNTED_BYTES_MIN = 16 * 1024
 
-/** The memory budget, shared by all nodes in this process. */
-const room = new FairSlots(CLIENT_LIMITS.uploadsBytesMax)
 const uploads = new Map<
   string,
   { request: Uint8Array; offset: number; isRunning: boolean; expiry: NodeJS.Timeout; forget(): void }
@@ -43,12 +42,16 @@ export function uploadMethod(methodOf: (name: string) => ClientMethod | undefine
     }
     if (upload === undefined) {
       const isAllowed = sizeBytes <= CLIENT_LIMITS.requestBytesMax
-      const release = isAllowed && room.take(holder, Math.max(sizeBytes, COUNTED_BYTES_MIN))
-      if (!release) return NO_RESULT
+      const caller = {
+        progress: () => (upload?.isRunning ? undefined : upload?.offset),
+        giveWay: () => forget(),
+      }
+      const memory = callerMemory.open({ use: 'transactions', holder, caller })
+      if (!isAllowed || !memory.tryResize(Math.max(sizeBytes, COUNTED_BYTES_MIN))) return NO_RESULT
       const forget = (): void => {
         clearTimeout(expiry)
         if (uploads.get(key) === upload) uploads.delete(key)
-        release()
+        memory.release()
       }
       const expiry = setTimeout(forget, CLIENT_LIMITS.uploadIdleMs).unref()
       upload = { request: Buffer.alloc(sizeBytes), offset: 0, isRunning: false, expiry, forget }

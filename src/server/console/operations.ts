@@ -119,7 +119,7 @@ async function backUp({
     ...(leftOut.length > 0 && { 'x-debros-left-out': leftOut.join('; ') }),
     'access-control-expose-headers': 'X-Expected-Size, X-Debros-Left-Out',
   }
-  return { status: 200, type: 'binary', body: chunks, headers }
+  return { status: 200, type: 'binary', isBackup: true, body: chunks, headers }
 }
 
 async function restore({ node, caller, request, host, options }: ConsoleCall): Promise<object> {

@@ -10,7 +10,7 @@ import {
   proxiedAddress,
 } from '../../api/access/index.ts'
 import type { IdentityService, OpenTunnel } from '../../api/index.ts'
-import { decodeText, parseJson } from '../../base/index.ts'
+import { decodeText, type Holder, parseJson } from '../../base/index.ts'
 import {
   BodyRefused,
   emptyReply,
@@ -211,7 +211,7 @@ export class GatewayApplication<Services extends DataServices> implements HttpAp
           gatewayNamespace: this.#context.namespace,
         })
         counted.push(tunnel)
-        this.#sockets.accept(upgrade, clientSocket(tunnel))
+        this.#sockets.accept(upgrade, clientSocket(tunnel), () => undefined)
       } else {
         const caller =
           open === openHranaSocket ? this.#context.authentication.anonymous : await call.identify()
@@ -219,7 +219,7 @@ export class GatewayApplication<Services extends DataServices> implements HttpAp
         if (route !== undefined && open !== openHranaSocket) checkQuery(route, call.query, caller)
         const { principal, namespace } = caller
         const options = { principal, namespace, signal: this.#lifetime.signal }
-        this.#sockets.accept(upgrade, await open({ ...call, caller, options }))
+        this.#sockets.accept(upgrade, await open({ ...call, caller, options }), () => this.#holderOf(source))
       }
     } catch (error) {
       release()
@@ -252,6 +252,11 @@ export class GatewayApplication<Services extends DataServices> implements HttpAp
       return caller
     }
     return { gateway, services, request, query, remoteAddress: source.remoteAddress, identify }
+  }
+
+  /** Undefined in an I/O worker. */
+  #holderOf({ caller }: RequestSource): Holder | undefined {
+    return caller && this.#context.services()?.identity.holderOf?.(caller.principal)
   }
 
   #locate(peer: string, headers: IncomingHttpHeaders): RequestSource {
@@ -350,6 +355,7 @@ export class GatewayApplication<Services extends DataServices> implements HttpAp
         ? authentication.anonymous
         : await authentication.identify(services, requestInfo)
     source.caller = caller
+    request.holder = () => (isPublic ? { share: 'strangers', caller: address } : this.#holderOf(source))
     checkQuery(route, query, caller)
     if (route.body === undefined && method !== 'GET') await checkNoBody(route, request)
     const body = route.body && parseBody(await request.body.read(), route.body, route)

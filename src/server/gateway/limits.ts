@@ -60,8 +60,6 @@ export const HRANA_SOCKET_LIMITS = {
   /** High-water marks for the number and size of in-flight requests. Beyond either, reading from the socket pauses. */
   pendingRequestsMax: 1_024,
   pendingBytesMax: 4 * 1024 * 1024,
-  /** The maximum bytes held by unsent responses and open cursors. Beyond this, the socket is closed. */
-  unreadBytesMax: 128 * 1024 * 1024,
 }
 
 /** The token bucket per address: burst size and refill rate. Loopback is exempt. */

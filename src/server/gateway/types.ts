@@ -28,7 +28,7 @@ export interface DataServices {
   >
   readonly pubsub: Omit<GuardedPubSub, 'subscribe'>
   readonly identity: Pick<IdentityService, 'authenticate' | 'watch'> &
-    Partial<Pick<IdentityService, 'revision'>>
+    Partial<Pick<IdentityService, 'revision' | 'holderOf'>>
 }
 
 /**

@@ -1,15 +1,22 @@
-/** Reads request bodies, within a per-body limit and a shared memory budget. */
+/** Reads request bodies, within a per-body limit and the node's memory for callers. */
 
 import { Linked, LinkedList } from '../../base/index.ts'
-import type { SharedBudget } from './counts.ts'
+import {
+  callerMemory,
+  MEMORY_LIMITS,
+  type Reservation,
+  type ReservationInit,
+} from '../../base/system/index.ts'
 import type { IncomingRequest, OutgoingResponse } from './messages.ts'
 import { HttpError, unlessLate } from './reply.ts'
-import type { HttpLimits, RequestBody } from './types.ts'
+import type { HttpLimits, HttpRequest, RequestBody } from './types.ts'
 
 /** Up to this much of an unread body is drained after the response, so that the connection can be reused. */
 const DRAINED_BYTES_MAX = 256 * 2 ** 10
 /** Small chunks of a body are coalesced into blocks of this size. */
 const BLOCK_BYTES = 16 * 1024
+/** A body is held as its chunks, as one buffer, as text, and decoded. */
+const COPIES = 4
 const NOTHING = Buffer.alloc(0)
 
 export const TOO_MUCH_DATA = 'too much request data in flight, try again later'
@@ -22,27 +29,31 @@ export class BodyRefused extends HttpError {
 /** The limits and resources that all request bodies share. */
 interface BodyInit {
   readonly limits: HttpLimits
-  readonly budget: SharedBudget
   /** Timeouts for bodies that are buffered rather than streamed. */
   readonly deadlines: BodyDeadlines
 }
 
-/** One request's body, and the memory that it has reserved from the shared budget. */
+/** One request's body, and the memory that it has reserved. */
 export class IncomingBody implements RequestBody {
   readonly #request: IncomingRequest
   readonly #limits: HttpLimits
-  readonly #budget: SharedBudget
+  readonly #owner: Pick<HttpRequest, 'holder' | 'signal'>
   readonly #deadlines: BodyDeadlines
   /** Bytes of the body read so far. */
   #readBytes = 0
-  /** Bytes taken from the budget. */
-  #takenBytes = 0
+  #memory: Reservation | undefined
+  /** Set while the body is arriving. */
+  #refuse: ((error: BodyRefused) => void) | undefined
   #isReleased = false
 
-  constructor(request: IncomingRequest, { limits, budget, deadlines }: BodyInit) {
+  constructor(
+    request: IncomingRequest,
+    { limits, deadlines }: BodyInit,
+    owner: Pick<HttpRequest, 'holder' | 'signal'>,
+  ) {
     this.#request = request
     this.#limits = limits
-    this.#budget = budget
+    this.#owner = owner
     this.#deadlines = deadlines
   }
 
@@ -55,16 +66,16 @@ export class IncomingBody implements RequestBody {
   }
 
   async read(bytesMax = this.#limits.bodyBytesMax): Promise<Buffer> {
-    // Check Content-Length, but reserve no memory for it. Otherwise a few clients could exhaust the budget by declaring
-    // bodies that they never send.
     const length = this.#declaredLength
     checkBodySize(length ?? 0, bytesMax)
     if (length === 0) return NOTHING
+    if (length !== undefined && !this.#hold(COPIES * length)) await this.#waitForMemory(COPIES * length)
     if (this.#request.destroyed) throw endedEarly()
     return new Promise((resolve, reject) => {
       const request = this.#request
       const body = new GatheredBody()
       const finish = (error?: Error) => {
+        this.#refuse = undefined
         this.#deadlines.delete(deadline)
         request.off('data', onData).off('end', onEnd).off('close', onClose)
         if (error === undefined) resolve(body.whole())
@@ -90,6 +101,7 @@ export class IncomingBody implements RequestBody {
       const onClose = () => finish(endedEarly())
       const deadline = new BodyDeadline(() => refuse(tooSlow()))
       this.#deadlines.add(deadline)
+      this.#refuse = refuse
       request.on('data', onData).on('close', onClose)
       if (length === undefined) request.on('end', onEnd)
     })
@@ -118,31 +130,49 @@ export class IncomingBody implements RequestBody {
   }
 
   holdMore(bytes: number): void {
-    if (!this.#hold(bytes)) throw new HttpError(503, TOO_MUCH_DATA)
+    this.holdAtLeast((this.#memory?.bytes ?? 0) + bytes)
   }
 
   holdAtLeast(bytes: number): void {
-    if (this.#isReleased || bytes <= this.#takenBytes) return
-    if (!this.#hold(bytes - this.#takenBytes)) throw new HttpError(503, TOO_MUCH_DATA)
+    if (!this.#hold(bytes)) throw new HttpError(503, TOO_MUCH_DATA)
   }
 
-  /** Returns the bytes to the budget once the response is sent. */
+  /** Call this once the response is sent. */
   release(): void {
     this.#isReleased = true
-    this.#budget.add(-this.#takenBytes)
-    this.#takenBytes = 0
+    this.#memory?.release()
   }
 
   #take(bytes: number, bytesMax: number): void {
     this.#readBytes += bytes
     checkBodySize(this.#readBytes, bytesMax)
-    if (!this.#hold(bytes)) throw new BodyRefused(503, TOO_MUCH_DATA)
+    if (!this.#hold(COPIES * this.#readBytes)) throw new BodyRefused(503, TOO_MUCH_DATA)
   }
 
+  /** A client that declares a body and does not send it gives way, so it cannot keep others out. */
+  get #memoryInit(): ReservationInit {
+    const progress = () => this.#refuse && Math.floor(this.#readBytes / BLOCK_BYTES)
+    return {
+      use: 'requests',
+      holder: this.#owner.holder?.(),
+      caller: { progress, giveWay: () => this.#refuse?.(tooSlow()) },
+    }
+  }
+
+  /** A request that needs more than the whole account runs alone. */
   #hold(bytes: number): boolean {
-    if (!this.#budget.take(bytes)) return false
-    this.#takenBytes += bytes
-    return true
+    if (this.#isReleased || bytes < Math.max(MEMORY_LIMITS.countedBytesMin, this.#memory?.bytes ?? 0))
+      return true
+    this.#memory ??= callerMemory.open(this.#memoryInit)
+    return this.#memory.tryResize(Math.min(bytes, callerMemory.limitBytes))
+  }
+
+  async #waitForMemory(bytes: number): Promise<void> {
+    this.#memory?.release()
+    this.#memory = await callerMemory.reserve(bytes, this.#memoryInit, this.#owner.signal).catch(() => {
+      throw new BodyRefused(503, TOO_MUCH_DATA)
+    })
+    if (this.#isReleased) this.#memory.release()
   }
 }
 

@@ -6,8 +6,6 @@ export const HTTP_COUNTED = [
   'connections',
   'webSockets',
   'requests',
-  'bodyBytes',
-  'answerBytes',
   'partialHeadBytes',
   'longestHeadBytes',
 ] as const
@@ -16,36 +14,23 @@ export type Counted = (typeof HTTP_COUNTED)[number]
 
 export type HttpCounts = SharedCounts<Counted>
 
-/** A limited resource: bytes of request bodies, bytes of unsent responses, or requests in flight. */
-export class SharedBudget {
-  readonly #max: number
+/** The requests in flight. */
+export class RequestCount {
   readonly #shared: HttpCounts
-  readonly #name: Counted
-  /** The amount that this thread has reserved. */
+  /** Those of this thread. */
   #own = 0
 
-  constructor(max: number, shared: HttpCounts, name: Counted) {
-    this.#max = max
+  constructor(shared: HttpCounts) {
     this.#shared = shared
-    this.#name = name
   }
 
   get total(): number {
-    return this.#own + this.#shared.others(this.#name)
+    return this.#own + this.#shared.others('requests')
   }
 
-  /** Reserves `amount`. Returns false, and reserves nothing, if that would exceed the limit. */
-  take(amount: number): boolean {
-    if (this.total + amount > this.#max) return false
-    this.add(amount)
-    return true
-  }
-
-  /** Reserves `amount` regardless of the limit. A negative amount releases a reservation. */
-  add(amount: number): void {
-    if (amount === 0) return
+  add(amount: 1 | -1): void {
     this.#own += amount
     assert(this.#own >= 0, 'no more is released than was taken')
-    this.#shared.set(this.#name, this.#own)
+    this.#shared.set('requests', this.#own)
   }
 }

@@ -3,8 +3,6 @@ import type { HttpLimits } from './types.ts'
 export const DEFAULT_LIMITS: HttpLimits = Object.freeze({
   bodyBytesMax: 64 * 2 ** 20,
   loadBytesMax: 2 * 2 ** 30,
-  bodyBytesInFlightMax: 256 * 2 ** 20,
-  answerBytesInFlightMax: 512 * 2 ** 20,
   headerBytesMax: 1_088 * 2 ** 10,
   partialHeadBytesMax: 64 * 2 ** 20,
   connectionsMax: 10_000,
@@ -20,7 +18,7 @@ export const DEFAULT_LIMITS: HttpLimits = Object.freeze({
   stopGraceMs: 10_000,
 })
 
-/** Responses with results larger than this count towards the limit for unsent responses. */
+/** Larger responses count against the node's memory, and are sent in parts. */
 export const LARGE_ANSWER_BYTES = 64 * 1024
 
 /**

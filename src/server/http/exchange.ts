@@ -9,15 +9,16 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import type { Readable } from 'node:stream'
 import { errorMessage, type Logger } from '../../base/index.ts'
+import { callerMemory, type Reservation } from '../../base/system/index.ts'
 import { BodyDeadlines, BodyRefused, endsConnection, IncomingBody } from './body.ts'
 import { type Connections, HttpConnection, Served } from './connections.ts'
-import type { SharedBudget } from './counts.ts'
+import type { RequestCount } from './counts.ts'
 import { LARGE_ANSWER_BYTES, LARGE_HEAD_BYTES } from './defaults.ts'
 import { CALLER_LEFT, type HttpMetrics } from './http-metrics.ts'
 import { Http2Request } from './http2-stream.ts'
 import type { IncomingRequest, OutgoingResponse, RequestHandler } from './messages.ts'
 import { HttpError, type HttpReply, type ShortReply, serverErrorReply } from './reply.ts'
-import { awaitAnswer, discard, isShort, Sender } from './send.ts'
+import { awaitAnswer, cutOff, discard, isShort, Sender } from './send.ts'
 import type { HttpApplication, HttpLimits, HttpRequest, HttpServerInit } from './types.ts'
 
 interface ExchangeInit {
@@ -25,11 +26,8 @@ interface ExchangeInit {
   readonly logger: Logger
   readonly metrics: HttpMetrics
   readonly limits: HttpLimits
-  readonly budget: SharedBudget
-  /** The memory budget for unsent responses. */
-  readonly answers: SharedBudget
   readonly connections: Connections
-  readonly inFlight: SharedBudget
+  readonly inFlight: RequestCount
   readonly isStopping: () => boolean
   /** Whether the connection closes after this response, so that the client reconnects to another thread. */
   readonly shouldRebalance: (isRead: boolean) => boolean
@@ -67,7 +65,9 @@ class Exchange extends Served implements HttpRequest {
   readonly body: IncomingBody
   readonly receivedAt = performance.now()
   route = 'none'
-  #answerBytes = 0
+  holder: HttpRequest['holder']
+  #memory: Reservation | undefined
+  #sentChunks = 0
   /**
    * Whether this pipelined request may run without waiting for earlier ones. True if it and all unfinished requests
    * before it on the connection use safe methods, such as GET.
@@ -85,7 +85,7 @@ class Exchange extends Served implements HttpRequest {
     const { socket } = request
     this.#connection =
       request instanceof Http2Request ? new HttpConnection(socket) : shared.connections.of(socket)
-    this.body = new IncomingBody(request, shared)
+    this.body = new IncomingBody(request, shared, this)
   }
 
   run(): void {
@@ -123,7 +123,7 @@ class Exchange extends Served implements HttpRequest {
     this.#shared.inFlight.add(-1)
     this.#sending?.destroy()
     this.body.release()
-    this.#shared.answers.add(-this.#answerBytes)
+    this.#memory?.release()
     this.#report()
   }
 
@@ -176,18 +176,39 @@ class Exchange extends Served implements HttpRequest {
     if (length > LARGE_HEAD_BYTES) this.body.holdMore(2 * length)
   }
 
-  /** Charges a large response to the budget, so that many slow readers cannot exhaust memory. */
-  #counted(answer: HttpReply): HttpReply {
+  /** Replaces a large response that the node has no memory to keep, unless it confirms a write. */
+  #fitting(answer: HttpReply): HttpReply {
     const { heldBytes = 0, mustBeSent = false } = answer
-    if (heldBytes < LARGE_ANSWER_BYTES) return answer
-    const { answers } = this.#shared
-    // Bypass the limit if the response must be sent, or if it is the only large response in flight.
-    if (mustBeSent || answers.total === 0) answers.add(heldBytes)
-    else if (!answers.take(heldBytes)) {
-      return this.#errorReply(503, 'too many large responses are being sent, try again later')
+    if (heldBytes < LARGE_ANSWER_BYTES || mustBeSent || !callerMemory.isFullWith(heldBytes)) return answer
+    discard(answer)
+    return this.#errorReply(503, 'too many large responses are being sent, try again later')
+  }
+
+  /** Counts a response that is sent in parts: what it holds throughout, and its chunk until the client has taken it. */
+  #count(body: Readable, { heldBytes = 0, isBackup = false }: HttpReply): void {
+    const response = this.#response
+    const count = (bytes: number): void => {
+      if (this.#memory === undefined && (bytes < LARGE_ANSWER_BYTES || this.#isOver)) return
+      // A pipelined response has no socket yet, and is as stalled as the one before it.
+      const progress = () => (response.writableLength > 0 ? this.#progress : undefined)
+      const caller = { progress, giveWay: () => cutOff(response) }
+      this.#memory ??= callerMemory.open({
+        use: 'responses',
+        holder: this.holder?.(),
+        ...(!isBackup && { caller }),
+      })
+      this.#memory.resize(bytes)
     }
-    this.#answerBytes = heldBytes
-    return answer
+    count(heldBytes)
+    response.on('drain', () => count(heldBytes))
+    body.on('data', ({ length }: Uint8Array) => {
+      this.#sentChunks++
+      count(heldBytes + 2 * length)
+    })
+  }
+
+  get #progress(): number {
+    return this.before instanceof Exchange ? this.before.#progress : this.#sentChunks
   }
 
   #send(given: HttpReply): void {
@@ -197,7 +218,7 @@ class Exchange extends Served implements HttpRequest {
       discard(given)
       return
     }
-    const answer = this.#counted(given)
+    const answer = this.#fitting(given)
     const ends = endsConnection(this.#request)
     if (ends && isShort(answer)) {
       this.#refuse(answer)
@@ -213,6 +234,9 @@ class Exchange extends Served implements HttpRequest {
         )
       },
     })
+    const wholeBytes = isShort(answer) ? Buffer.byteLength(answer.body ?? '') : undefined
+    if (this.#sending)
+      this.#count(this.#sending, { ...answer, heldBytes: wholeBytes ?? answer.heldBytes ?? 0 })
   }
 
   #isLast({ isRead = false }: HttpReply): boolean {

@@ -14,6 +14,8 @@ export interface HttpReply {
   readonly headers?: Readonly<Record<string, string>>
   /** The memory that the response holds until it is sent. @default negligible */
   readonly heldBytes?: number
+  /** A backup is never cut off for the sake of other callers. */
+  readonly isBackup?: boolean
   /** Whether this is the response to a database read, which an I/O worker could have served by itself. */
   readonly isRead?: boolean
   /** Set if the response confirms a side effect, and so must not be replaced by an overload error. */

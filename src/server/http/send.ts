@@ -5,6 +5,7 @@ import type { Socket } from 'node:net'
 import { Readable } from 'node:stream'
 import { TLSSocket } from 'node:tls'
 import { OUTCOME_HEADER, REJECTED_OUTCOME } from '../../base/index.ts'
+import { LARGE_ANSWER_BYTES } from './defaults.ts'
 import type { IncomingRequest, OutgoingResponse } from './messages.ts'
 import type { HttpReply, ShortReply } from './reply.ts'
 
@@ -19,6 +20,8 @@ const CONTENT_TYPES = {
 } as const
 
 const TYPES = Object.keys(CONTENT_TYPES) as (keyof typeof CONTENT_TYPES)[]
+
+const PART_BYTES = 4 * LARGE_ANSWER_BYTES
 
 const EXPOSED_HEADERS = 'access-control-expose-headers'
 
@@ -92,17 +95,20 @@ export class Sender {
     request.on('data', drop).on('end', finish).on('close', finish).resume()
   }
 
-  /** Sends a response whose body is in memory, with head and body in a single write. */
+  /** Sends a response whose body is in memory: with head and body in a single write, or in parts that show its progress. */
   #sendText(
     response: OutgoingResponse,
     answer: HttpReply,
     body: string | Uint8Array,
     options: SendOptions,
-  ): undefined {
-    response.writeHead(answer.status, this.#headers(response, answer, options.close, Buffer.byteLength(body)))
+  ): Readable | undefined {
+    const length = Buffer.byteLength(body)
+    if (length > LARGE_ANSWER_BYTES) return this.#sendStream(response, answer, partsOf(body), options, length)
+    response.writeHead(answer.status, this.#headers(response, answer, options.close, length))
     response.end(body)
     // Set a send timeout only if some data is still buffered, rather than already accepted by the kernel.
     if (response.socket?.writableLength !== 0) response.setTimeout(options.timeoutMs)
+    return undefined
   }
 
   #sendStream(
@@ -110,9 +116,10 @@ export class Sender {
     answer: HttpReply,
     stream: Readable,
     options: SendOptions,
+    length?: number,
   ): Readable {
     response.setTimeout(options.timeoutMs)
-    response.writeHead(answer.status, this.#headers(response, answer, options.close))
+    response.writeHead(answer.status, this.#headers(response, answer, options.close, length))
     stream.on('error', (error) => {
       options.onBroken(error)
       cutOff(response)
@@ -185,6 +192,12 @@ export function discard({ body }: HttpReply): void {
 
 function streamOf(chunks: AsyncIterable<Uint8Array>): Readable {
   return chunks instanceof Readable ? chunks : Readable.from(chunks, { objectMode: false })
+}
+
+function partsOf(body: string | Uint8Array): Readable {
+  const bytes = typeof body === 'string' ? Buffer.from(body) : body
+  const starts = Array.from({ length: Math.ceil(bytes.length / PART_BYTES) }, (_, i) => i * PART_BYTES)
+  return Readable.from(starts.map((at) => bytes.subarray(at, at + PART_BYTES)))
 }
 
 function typeHeaders(type: HttpReply['type']): Record<string, string> {

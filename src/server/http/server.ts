@@ -13,7 +13,7 @@ import { CertificateFiles, SharedCounts, sharePort } from '../../base/system/ind
 import { answerBrokenRequest, HEAD_CHECK_MS, limitHeads, type RefusalInit } from './broken-requests.ts'
 import { clearFreedParser } from './clear-parser.ts'
 import { Connections, type HttpConnection, requestAborted } from './connections.ts'
-import { HTTP_COUNTED, type HttpCounts, SharedBudget } from './counts.ts'
+import { HTTP_COUNTED, type HttpCounts, RequestCount } from './counts.ts'
 import { DEFAULT_LIMITS } from './defaults.ts'
 import { evictIdle } from './eviction.ts'
 import { createRequestListener } from './exchange.ts'
@@ -58,9 +58,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
   readonly #counts: HttpCounts
   readonly #connections: Connections
   readonly #rawUrls = new RawUrls()
-  readonly #inFlight: SharedBudget
-  readonly #bodies: SharedBudget
-  readonly #answers: SharedBudget
+  readonly #inFlight: RequestCount
   /** Whether this server runs in an I/O worker. */
   readonly #isWorker: boolean
   #workers: HttpWorkers | undefined
@@ -85,9 +83,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
     this.#isWorker = counts !== undefined
     this.#counts = counts ?? SharedCounts.create(HTTP_COUNTED, init.threads?.count ?? 0)
     this.#connections = new Connections(this.#counts)
-    this.#inFlight = new SharedBudget(this.limits.requestsInFlightMax, this.#counts, 'requests')
-    this.#bodies = new SharedBudget(this.limits.bodyBytesInFlightMax, this.#counts, 'bodyBytes')
-    this.#answers = new SharedBudget(this.limits.answerBytesInFlightMax, this.#counts, 'answerBytes')
+    this.#inFlight = new RequestCount(this.#counts)
     this.#dropped = new PacedWarning(
       components.logger,
       'rejected an HTTP connection: the connection limit was reached; closing idle connections, if any',
@@ -257,7 +253,6 @@ export class ApplicationServer implements HttpServer, HttpHost {
       logger: this.#components.logger,
       counters: this.#components.counters,
       totals: this.metrics.totals,
-      budget: this.#bodies,
       init: { host, port, advertise, tls, limits, refusalHeaders, build: { version, commit } },
       counts: this.#counts.table,
     })
@@ -391,8 +386,6 @@ export class ApplicationServer implements HttpServer, HttpHost {
       logger: this.#components.logger,
       metrics: this.metrics,
       limits: this.limits,
-      budget: this.#bodies,
-      answers: this.#answers,
       connections: this.#connections,
       inFlight: this.#inFlight,
       isStopping: () => this.#stopping,

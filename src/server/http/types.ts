@@ -3,8 +3,8 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { SecureContext } from 'node:tls'
-import type { Counters, Logger } from '../../base/index.ts'
-import type { HttpCounts, SharedBudget } from './counts.ts'
+import type { Counters, Holder, Logger } from '../../base/index.ts'
+import type { HttpCounts } from './counts.ts'
 import type { IncomingRequest, OutgoingResponse } from './messages.ts'
 import type { HttpReply, ShortReply } from './reply.ts'
 
@@ -15,7 +15,7 @@ export interface RequestBody {
   /** Whether the whole body has been received, so that reading it will not wait. */
   readonly hasArrived: boolean
   /**
-   * Reads the whole body. Throws {@link BodyRefused} (413 too large, 503 memory budget exhausted, 408 too slow) as soon
+   * Reads the whole body. Throws {@link BodyRefused} (413 too large, 503 no memory in time, 408 too slow) as soon
    * as that is known.
    *
    * @param bytesMax by default `bodyBytesMax` of the server's limits
@@ -52,6 +52,8 @@ export interface HttpRequest {
    * values, never to client input. @default 'none'
    */
   route: string
+  /** Whose memory the body and the response use. The application sets it once it knows the caller. */
+  holder?: (() => Holder | undefined) | undefined
 }
 
 export interface HttpApplication {
@@ -214,13 +216,6 @@ export interface HttpLimits {
   readonly bodyBytesMax: number
   /** Largest body of an import, before and after decompression. @default 2 GiB */
   readonly loadBytesMax: number
-  /** The maximum total size of the request bodies in memory. @default 256 MiB */
-  readonly bodyBytesInFlightMax: number
-  /**
-   * The maximum total size of large responses in flight. Beyond it, large responses to reads are rejected, but
-   * responses to writes are still sent. @default 512 MiB
-   */
-  readonly answerBytesInFlightMax: number
   /**
    * The maximum size of the request line and headers together. Fits a one-megabyte SELECT in the URL, as in rqlite.
    * @default 1,088 KiB
@@ -295,7 +290,6 @@ export interface SharedServer {
   readonly logger: Logger
   readonly counters: Counters
   readonly totals: { requests: number; ms: number }
-  readonly budget: SharedBudget
   /** The options from which each worker creates its own server. Plain data, so that they can be cloned. */
   readonly init: Omit<HttpServerInit, 'errorBody' | 'threads'> & { advertise: string; limits: HttpLimits }
   readonly counts: HttpCounts['table']

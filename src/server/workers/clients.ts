@@ -168,7 +168,7 @@ class WorkerSession {
     void this.#components.parts().then((parts) => {
       this.#own ??= parts && {
         parts,
-        load: new SessionLoad(parts.load, parts.limits),
+        load: new SessionLoad(parts.load, parts.limits, () => this.#answerer),
         isListed: mayBeGateway(this.#components.host, parts.isTrustedGateway),
       }
     })

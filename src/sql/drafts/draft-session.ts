@@ -69,6 +69,11 @@ function undone(reason: SqlReason) {
 }
 
 /** Once a method has thrown or the transaction has ended, the session can only be closed. */
+export interface HeldBytes {
+  readonly memory: number
+  readonly all: number
+}
+
 export class DraftSession {
   readonly #components: DraftComponents
   readonly #init: DraftSessionInit
@@ -118,13 +123,14 @@ export class DraftSession {
   }
 
   /**
-   * The memory and disk space that this draft holds. SQLite instances are reused, so this includes any memory growth
-   * caused by earlier drafts. Recorded steps count twice, because two threads each hold a copy.
+   * `memory` is what this draft has written and recorded; steps count twice, because two threads each hold a copy.
+   * `all` adds temporary files, and SQLite's growth, which earlier drafts may have caused, since instances are reused.
    */
-  get heldBytes(): number {
-    if (!this.#recording.isInTransaction) return 0 // the session is about to be closed
+  get heldBytes(): HeldBytes {
+    if (!this.#recording.isInTransaction) return { memory: 0, all: 0 } // the session is about to be closed
     const { initialBytes, memoryBytes, vfs } = this.#session
-    return memoryBytes - initialBytes + this.#file.writtenBytes + vfs.temporaryBytes + 2 * this.#recordedBytes
+    const memory = this.#file.writtenBytes + 2 * this.#recordedBytes
+    return { memory, all: memory + memoryBytes - initialBytes + vfs.temporaryBytes }
   }
 
   /** See `Draft.run`. */

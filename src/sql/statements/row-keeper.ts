@@ -13,6 +13,13 @@ import { SQL_RESULT_BYTES_MAX } from '../limits.ts'
 /** What a row, a value and a blob take beyond their content: as objects, and again while they are encoded. */
 const OVERHEAD = { row: 96, value: 72, blob: 160 }
 
+/** What a row takes beyond its content. */
+export function overheadOf(row: readonly unknown[]): number {
+  let bytes = OVERHEAD.row + OVERHEAD.value * row.length
+  for (const value of row) if (value instanceof Uint8Array) bytes += OVERHEAD.blob
+  return bytes
+}
+
 export const NO_MEMORY_FOR_ROWS =
   "the results have too many values for this node's memory; use LIMIT, or read them as a stream"
 
@@ -108,9 +115,6 @@ export class RowKeeper {
   count(bytes: number, row?: readonly unknown[]): void {
     this.#bytesLeft -= bytes
     this.#bytes += bytes
-    this.#memory += bytes
-    if (row === undefined) return
-    this.#memory += OVERHEAD.row + OVERHEAD.value * row.length
-    for (const value of row) if (value instanceof Uint8Array) this.#memory += OVERHEAD.blob
+    this.#memory += bytes + (row === undefined ? 0 : overheadOf(row))
   }
 }

@@ -9,8 +9,10 @@ import { randomBytes, randomInt } from 'node:crypto'
 import { setTimeout } from 'node:timers/promises'
 import type { Worker } from 'node:worker_threads'
 import { DebrosError, FairScheduler, FairSlots, type Holder } from '../../base/index.ts'
+import { callerMemory, Usage } from '../../base/system/index.ts'
 import { onlyReads } from '../batches/step-text.ts'
 import type { RecordedStep } from '../batches/types.ts'
+import type { HeldBytes } from '../drafts/draft-session.ts'
 import { type DraftSessionInit, draftConflict } from '../drafts/draft-session.ts'
 import type { Draft, DraftInit, DryRunner } from '../drafts/types.ts'
 import { SchemaKeys } from '../drafts/warm-sessions.ts'
@@ -37,6 +39,7 @@ interface OpenDraft {
   readonly closed: AbortController
   /** One release function for each unit of the memory and disk budget that the draft holds. */
   readonly releases: (() => void)[]
+  readonly memory: Usage
   pin: ReturnType<typeof pinOf>
   /**
    * The thread that caches the draft's connection. `workedMs` estimates how long rebuilding the connection elsewhere
@@ -99,8 +102,17 @@ export class DraftPool {
     const replay = { state, seed: randomInt(2 ** 32), salt: randomBytes(16).toString('latin1'), steps }
     const init = { limits, replay, sizes: this.#limits }
     const pin = pinOf(this.#readers, this.#keys, namespace)
-    const draft: OpenDraft = { namespace, holder, init, closed: new AbortController(), releases: [], pin }
-    this.#reserve(draft, 0)
+    const memory = new Usage(callerMemory, () => ({ use: 'transactions', holder }))
+    const draft: OpenDraft = {
+      namespace,
+      holder,
+      init,
+      closed: new AbortController(),
+      releases: [],
+      memory,
+      pin,
+    }
+    this.#reserve(draft, { memory: 0, all: 0 })
     this.#drafts.add(draft)
     return {
       run: async (...args) => {
@@ -169,7 +181,10 @@ export class DraftPool {
    * Waits for a scheduler slot and a thread, opens the draft's connection there if necessary, and runs `work`. Any
    * error closes the draft.
    */
-  async #call<T extends { heldBytes: number }>(draft: OpenDraft, work: (at: DraftConnection) => Promise<T>) {
+  async #call<T extends { heldBytes: HeldBytes }>(
+    draft: OpenDraft,
+    work: (at: DraftConnection) => Promise<T>,
+  ) {
     const { holder, namespace, init, pin } = draft
     const { signal } = draft.closed
     let endTurn: ((usedMs: number) => void) | undefined
@@ -233,9 +248,15 @@ export class DraftPool {
     draft.home = undefined
   }
 
-  /** Grows the draft's reservation to cover `heldBytes`. Throws if that exceeds its holder's fair share. */
-  #reserve({ holder, releases }: OpenDraft, heldBytes: number): void {
-    while (releases.length * UNIT_BYTES <= heldBytes) {
+  /** Grows the draft's reservation to cover `heldBytes`. Throws if that exceeds its holder's fair share: a draft may have the write lease, so it never waits. */
+  #reserve({ holder, releases, memory }: OpenDraft, heldBytes: HeldBytes): void {
+    if (heldBytes.memory > callerMemory.limitBytes)
+      throw new DebrosError(
+        'SQL_TOO_LARGE',
+        "the transaction is too large for this node's memory; split it, or send it as one batch",
+      )
+    if (!memory.trySet(heldBytes.memory)) throw tooManyDrafts()
+    while (releases.length * UNIT_BYTES <= heldBytes.all) {
       const release = this.#units.take(holder)
       if (release === undefined) holder.count?.('rejections', 1)
       if (release === undefined) throw tooManyDrafts()
@@ -252,5 +273,6 @@ export class DraftPool {
     draft.closed.abort(reason)
     this.#disconnect(draft)
     for (const release of draft.releases.splice(0)) release()
+    draft.memory.set(0)
   }
 }

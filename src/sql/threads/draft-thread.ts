@@ -54,7 +54,7 @@ export function draftCalls(binary: SqliteBinary, init: Extract<WorkerInit, { rol
         describe: (sql: string) => ({ found: draft.describe(sql), heldBytes: draft.heldBytes }),
         dryRun: (commands: readonly DryRunCommand[]) => ({
           results: dryRun(components, view, commands, opening.startsWithKeys),
-          heldBytes: 0,
+          heldBytes: { memory: 0, all: 0 },
         }),
         run(args: Parameters<DraftSession['run']>) {
           const known = draft.recorded.length

@@ -10,11 +10,13 @@
  */
 import type { Worker } from 'node:worker_threads'
 import { fromCallError, type Holder, type Logger, SharedLimit, toError } from '../../base/index.ts'
+import { callerMemory, type Reservation, type ReservationInit } from '../../base/system/index.ts'
 import { type Publication, PublishedState } from '../engine/publication.ts'
 import {
   engineFailed,
   notRunning,
   readAbandoned,
+  readDisplaced,
   readEnded,
   readFailed,
   readTooLong,
@@ -37,6 +39,7 @@ import {
   type ResultPiece,
 } from './reader-protocol.ts'
 import { lastRows, PieceStream, type Read, ReaderThread } from './reader-thread.ts'
+import { NeedsMemory, RESULT_MEMORY, withResultMemory } from './result-memory.ts'
 import type { RunningRead, SqlActivity, SqlMachine } from './types.ts'
 import { VersionFeed } from './version-feed.ts'
 
@@ -81,6 +84,8 @@ interface SubmitOptions<K extends ReadRequest['kind']> {
   readonly resolve: (result: ReadResults[K], index: number) => void
   readonly reject: (error: Error) => void
   readonly take?: Read['take']
+  /** Gets the memory that the collected rows take. Throwing fails the read. */
+  readonly hold?: (bytes: number) => void
 }
 
 export class ReaderPool implements SqlActivity {
@@ -201,16 +206,23 @@ export class ReaderPool implements SqlActivity {
     request: Extract<ReadRequest, { kind: K }>,
     signal?: AbortSignal,
   ): Promise<{ readonly index: number; readonly results: ReadResults[K] }> {
-    if (this.#stopped !== undefined) return Promise.reject(this.#stopped)
-    if (signal?.aborted === true) return Promise.reject(readAbandoned())
-    return new Promise((resolve, reject) => {
-      this.#submit<K>(request, {
-        holder: this.#holderFor(request),
-        signal,
-        resolve: (results, index) => resolve({ index, results }),
-        reject,
-      })
-    })
+    const [holder, askedMs] = [this.#holderFor(request), performance.now()]
+    return withResultMemory(
+      holder,
+      signal,
+      (hold) =>
+        new Promise((resolve, reject) => {
+          if (this.#stopped !== undefined) throw this.#stopped
+          if (signal?.aborted === true) throw readAbandoned()
+          this.#submit<K>(postponed(request, askedMs), {
+            holder,
+            signal,
+            hold,
+            resolve: (results, index) => resolve({ index, results }),
+            reject,
+          })
+        }),
+    )
   }
 
   /** See `SqlMachine.stream`. */
@@ -244,49 +256,81 @@ export class ReaderPool implements SqlActivity {
     signal: AbortSignal | undefined,
     onResult: (result: ReadResults[K]) => void = () => {},
   ): AsyncGenerator<ResultPiece> {
-    if (this.#stopped !== undefined) throw this.#stopped
-    if (signal?.aborted === true) throw readAbandoned()
-    const stream = new PieceStream<ResultPiece>()
-    const left = new AbortController()
-    const leave = (): void => left.abort()
-    signal?.addEventListener('abort', leave)
     const holder = this.#holderFor(request)
-    let release: (() => void) | undefined
-    this.#submit<K>(request, {
-      holder,
-      signal: left.signal,
-      take: (piece, next) => {
-        try {
-          if (!left.signal.aborted) release ??= this.#streams.take(holder)
-        } catch (error) {
-          stream.fail(toError(error))
-          leave()
-        }
-        stream.take(piece, next)
-      },
-      resolve: (result) => {
+    let stream = new PieceStream<ResultPiece>()
+    let left = new AbortController()
+    const leave = (): void => left.abort()
+    const fail = (error: Error): void => {
+      stream.fail(error)
+      leave()
+    }
+    const caller = {
+      progress: () => stream.progress,
+      giveWay: () => fail(readDisplaced()),
+      pinsForMs: Number.POSITIVE_INFINITY,
+    }
+    const init: ReservationInit = { use: 'results', holder, caller }
+    const run = (memory: Reservation): AsyncGenerator<ResultPiece> => {
+      if (this.#stopped !== undefined) throw this.#stopped
+      if (signal?.aborted === true) throw readAbandoned()
+      const [own, { signal: ended }] = [stream, left]
+      let release: (() => void) | undefined
+      const end = (): void => {
         release?.()
-        onResult(result)
-        stream.end()
-      },
-      reject: (error) => {
-        release?.()
-        stream.fail(error)
-      },
-    })
+        memory.release()
+      }
+      this.#submit<K>(request, {
+        holder,
+        signal: ended,
+        take: (piece, next) => {
+          try {
+            // A short result needs no chunks, and so no memory.
+            if (!ended.aborted && holder && !memory.tryResize(RESULT_MEMORY.stream))
+              throw new NeedsMemory(RESULT_MEMORY.stream)
+            if (!ended.aborted) release ??= this.#streams.take(holder)
+          } catch (error) {
+            fail(toError(error))
+          }
+          own.take(piece, next)
+        },
+        resolve: (result) => {
+          end()
+          if (!ended.aborted) onResult(result)
+          if (ended.aborted) own.fail(readAbandoned())
+          else own.end()
+        },
+        reject: (error) => {
+          end()
+          own.fail(error)
+        },
+      })
+      return own.pieces()
+    }
+    let memory = callerMemory.open(init)
+    signal?.addEventListener('abort', leave)
     try {
-      yield* stream.pieces()
+      try {
+        return yield* run(memory)
+      } catch (error) {
+        // This can only happen at the first chunk.
+        if (!(error instanceof NeedsMemory)) throw error
+      }
+      ;[stream, left] = [new PieceStream(), new AbortController()]
+      memory = await callerMemory.reserve(RESULT_MEMORY.stream, init, signal)
+      yield* run(memory)
     } finally {
       leave()
+      memory.release()
       signal?.removeEventListener('abort', leave)
     }
   }
 
   #submit<K extends ReadRequest['kind']>(
     request: Extract<ReadRequest, { kind: K }>,
-    { holder, signal, resolve, reject, take }: SubmitOptions<K>,
+    { holder, signal, resolve, reject, take, hold }: SubmitOptions<K>,
   ): void {
-    const flag = signal && this.#flags.follow(signal)
+    const flag = this.#flags.follow(signal)
+    let failure: Error | undefined
     const { shares, slow } = this
     const wasReady = this.#wasReady
     let turn: { readonly end: (usedMs: number) => void; readonly beganMs: number } | undefined
@@ -303,6 +347,15 @@ export class ReaderPool implements SqlActivity {
       askedMs: performance.now(),
       signal,
       isSettled: false,
+      mayHold: (bytes) => {
+        try {
+          if (failure === undefined && !read.isSettled) hold?.(bytes)
+        } catch (error) {
+          failure = toError(error)
+          flag?.raise()
+        }
+        return failure === undefined
+      },
       // A stream keeps its thread but releases its scheduler slot, because the consumer may be arbitrarily slow.
       take:
         take &&
@@ -324,9 +377,10 @@ export class ReaderPool implements SqlActivity {
         endTurn(usedMs)
         // Reads made before the first thread was ready include its startup time, so keep them out of the slow statement
         // log.
-        if (wasReady && !(take && signal?.aborted))
+        if (wasReady && failure === undefined && !(take && signal?.aborted))
           slow.note('read', request, performance.now() - read.askedMs - pausedMs)
-        if (response instanceof Error) reject(response)
+        if (failure !== undefined) reject(failure)
+        else if (response instanceof Error) reject(response)
         else if ('error' in response) reject(fromCallError(response.error))
         else resolve(response.result as ReadResults[K], index) // the result depends on the kind
       },
@@ -549,14 +603,17 @@ export class ReaderPool implements SqlActivity {
 }
 
 /**
- * Extends a read's deadline by the time since `sinceMs`, so that waiting for the first thread to start, or for a
- * scheduler slot, does not count.
+ * Extends a read's deadline by the time since `sinceMs`, so that waiting for the first thread to start, for a
+ * scheduler slot or for memory does not count.
  */
 function postpone(read: Read, sinceMs = read.askedMs): void {
-  const { request } = read
-  if (request.kind !== 'query' || request.options.deadlineMs === undefined) return
+  read.request = postponed(read.request, sinceMs)
+}
+
+function postponed<Request extends ReadRequest>(request: Request, sinceMs: number): Request {
+  if (request.kind !== 'query' || request.options.deadlineMs === undefined) return request
   const deadlineMs = request.options.deadlineMs + performance.now() - sinceMs
-  read.request = { ...request, options: { ...request.options, deadlineMs } }
+  return { ...request, options: { ...request.options, deadlineMs } }
 }
 
 function deadlineOf({ request }: Read): number {

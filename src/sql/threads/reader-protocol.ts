@@ -108,6 +108,7 @@ export const READ_FLAGS = 8_192
 
 interface ReadFlag {
   readonly number: number
+  readonly raise: () => void
   readonly release: () => void
 }
 
@@ -124,17 +125,17 @@ export class ReadFlags {
   /**
    * Returns a flag that is raised when the signal aborts. Release it after the read has its response, not before.
    */
-  follow(signal: AbortSignal): ReadFlag | undefined {
+  follow(signal: AbortSignal | undefined): ReadFlag | undefined {
     const number = this.take()
     if (number === undefined) return undefined
     const raise = (): void => this.raise(number)
-    if (signal.aborted) raise()
-    else signal.addEventListener('abort', raise)
+    if (signal?.aborted) raise()
+    else signal?.addEventListener('abort', raise)
     const release = (): void => {
-      signal.removeEventListener('abort', raise)
+      signal?.removeEventListener('abort', raise)
       this.give(number)
     }
-    return { number, release }
+    return { number, raise, release }
   }
 
   /** Allocates a cleared flag. Returns undefined if all are in use. */

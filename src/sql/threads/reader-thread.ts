@@ -12,6 +12,7 @@ import {
   type ReadResponse,
   type ResultPiece,
 } from './reader-protocol.ts'
+import { memoryOf } from './result-memory.ts'
 import { Backlog } from './version-feed.ts'
 
 /** A read that a caller has requested. */
@@ -38,6 +39,8 @@ export interface Read {
    * response
    */
   readonly take?: ((piece: ResultPiece, next: () => void) => void) | undefined
+  /** Whether the collected chunks may take this much memory. If not, the read is stopped. */
+  readonly mayHold?: ((bytes: number) => boolean) | undefined
 }
 
 /** A read that was given to the thread. */
@@ -51,6 +54,7 @@ interface AssignedRead {
   isWithdrawn: boolean
   /** The rows received so far for each large result, by result index. */
   readonly rows: Map<number, (readonly SqlValue[])[]>
+  rowsBytes: number
   /** The number of streamed chunks that the consumer has not taken yet. Undefined until the first chunk arrives. */
   untaken: number | undefined
 }
@@ -178,6 +182,7 @@ export class ReaderThread {
         givenMs,
         isWithdrawn: false,
         rows: new Map(),
+        rowsBytes: 0,
         untaken: undefined,
       })
     }
@@ -261,7 +266,11 @@ export class ReaderThread {
       })
       return
     }
-    if (given !== undefined) addRows(given.rows, piece)
+    if (given !== undefined) {
+      given.rowsBytes += memoryOf(piece.values)
+      if (given.read.mayHold?.(given.rowsBytes) === false) given.rows.clear()
+      else addRows(given.rows, piece)
+    }
     setImmediate(next)
   }
 
@@ -333,6 +342,12 @@ export class PieceStream<Piece> {
   #failure: Error | undefined
   #isOver = false
   readonly #waker = new Waker()
+  #taken = 0
+
+  /** How many chunks the consumer has taken. Undefined if none is waiting for it. */
+  get progress(): number | undefined {
+    return this.#pieces.length > 0 ? this.#taken : undefined
+  }
 
   take(piece: Piece, next: () => void): void {
     if (this.#isOver) next()
@@ -359,6 +374,7 @@ export class PieceStream<Piece> {
         if (this.#failure !== undefined) throw this.#failure
         const first = this.#pieces.shift()
         if (first !== undefined) {
+          this.#taken++
           first.next()
           yield first.piece
         } else if (this.#hasEnded) return

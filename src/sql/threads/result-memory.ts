@@ -1,11 +1,71 @@
 /** This node's memory for result rows, see `RowKeeper`. A full heap would end the process. */
-import { getHeapStatistics } from 'node:v8'
+import type { Holder } from '../../base/index.ts'
+import { callerMemory, planMemory, type Reservation } from '../../base/system/index.ts'
+import { rowsBytes } from '../portable/index.ts'
+import { overheadOf } from '../statements/row-keeper.ts'
+import type { SqlValue } from '../types.ts'
 
-const HEAP_BYTES = getHeapStatistics().heap_size_limit
+const { callerBytes } = planMemory()
 
 export const RESULT_MEMORY = Object.freeze({
   /** For one read, or one interactive transaction. */
-  read: HEAP_BYTES / 2,
+  read: callerBytes,
   /** For all requests of one call of `apply` together. */
-  apply: HEAP_BYTES / 4,
+  apply: callerBytes / 2,
+  /** A streamed result keeps a thread, with its instance of SQLite. */
+  stream: 16 * 1024 * 1024,
 })
+
+/** A read that has found no memory asks for this many times what it had, so that it runs again only a few times. */
+const GROWTH = 4
+
+/** Thrown to start a read again, once it has memory. */
+export class NeedsMemory extends Error {
+  readonly bytes: number
+
+  constructor(bytes: number) {
+    super('the read has to wait for memory')
+    this.bytes = bytes
+  }
+}
+
+/** The memory of rows until they are sent: as objects, and while they are encoded. */
+export function memoryOf(rows: readonly (readonly SqlValue[])[]): number {
+  let bytes = 2 * rowsBytes(rows)
+  for (const row of rows) bytes += overheadOf(row)
+  return bytes
+}
+
+/**
+ * Runs a read whose size is unknown. `attempt` gets a function to call as the rows grow, which throws `NeedsMemory`.
+ * The read then drops its rows, waits with none, and starts again. The server counts the response that it makes of them.
+ */
+export async function withResultMemory<T>(
+  holder: Holder | undefined,
+  signal: AbortSignal | undefined,
+  attempt: (hold: (bytes: number) => void) => Promise<T>,
+): Promise<T> {
+  const init = { use: 'results', holder } as const
+  let memory: Reservation | undefined
+  const hold = (bytes: number): void => {
+    memory ??= callerMemory.open(init)
+    if (bytes <= memory.bytes) return
+    // The node's own reads never wait. `RowKeeper` ends a read that the whole account cannot hold.
+    if (holder === undefined || (bytes >= callerMemory.limitBytes && memory.bytes >= callerMemory.limitBytes))
+      memory.resize(bytes)
+    else if (!memory.tryResize(bytes))
+      throw new NeedsMemory(Math.max(GROWTH * bytes, callerMemory.limitBytes / 16))
+  }
+  for (;;) {
+    let wanted: number
+    try {
+      return await attempt(hold)
+    } catch (error) {
+      if (!(error instanceof NeedsMemory)) throw error
+      wanted = error.bytes
+    } finally {
+      memory?.release()
+    }
+    memory = await callerMemory.reserve(wanted, init, signal)
+  }
+}

@@ -128,7 +128,16 @@ export class Answerer {
    * backpressure.
    */
   get waitsForCaller(): boolean {
-    return this.#stream.queuedBytes > 0 || [...this.#calls.values()].some(({ request }) => !request.finished)
+    return this.#stream.queuedBytes > 0 || this.isReceiving
+  }
+
+  /** Whether a request has only partly arrived. */
+  get isReceiving(): boolean {
+    return [...this.#calls.values()].some(({ request }) => !request.finished)
+  }
+
+  get bytesReceived(): number {
+    return this.#stream.bytesReceived
   }
 
   get bytesSent(): number {
@@ -181,6 +190,16 @@ export class Answerer {
       this.#sendError(call.id, error)
       this.#end(call, error)
     }
+  }
+
+  /** Ends the calls whose responses wait for the caller. */
+  dropResponses(error: DebrosError): void {
+    const waiting = new Set(
+      [...this.#calls.values()]
+        .filter(({ responseBytes }) => responseBytes > 0)
+        .map(({ incoming }) => incoming),
+    )
+    this.refuse(error, (incoming) => waiting.has(incoming))
   }
 
   #onClosed(error: Error | undefined): void {
@@ -276,8 +295,7 @@ export class Answerer {
       const message = 'too many responses wait to be sent'
       throw new DebrosError('RPC_BUSY', message, { retryable: true, outcome: 'unknown' })
     }
-    call.responseBytes = response.length
-    this.#init.onLoad({ calls: 0, requestBytes: 0, responseBytes: response.length })
+    this.#hold(call, response.length)
     call.response = new OutgoingMessage(response, {
       call: id,
       head: { response: { sizeBytes: response.length } },
@@ -286,12 +304,21 @@ export class Answerer {
     this.#sender.add(call.response)
   }
 
+  #hold(call: Call, responseBytes: number): void {
+    this.#init.onLoad({ ...NO_LOAD, responseBytes: responseBytes - call.responseBytes })
+    call.responseBytes = responseBytes
+  }
+
   /** Streams a response. Closes the `chunks` iterator if the caller cancels. */
   async #respondInParts(call: Call, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const { pauseMsMax = Infinity } = this.#init
     const stream = new OutgoingStream(this.#sender, { call: call.id, signal: call.abort.signal, pauseMsMax })
     call.stream = stream
-    for await (const chunk of chunks) await stream.send(chunk)
+    for await (const chunk of chunks) {
+      this.#hold(call, chunk.length)
+      await stream.send(chunk)
+      this.#hold(call, 0)
+    }
     await stream.end()
     this.#end(call, undefined)
   }

@@ -7,6 +7,8 @@ import type { Socket } from 'node:net'
 import { hasDraft, type TransactionHandle } from '../../../api/index.ts'
 import { errorMessage } from '../../../base/index.ts'
 import {
+  bytesTakenBy,
+  callerMemory,
   LARGE_FRAME_CHARS,
   LINK_FRAME,
   LINK_LIMITS,
@@ -16,6 +18,7 @@ import {
   linkFrameWriter,
   type PlainValue,
   readLinkFrames,
+  Usage,
 } from '../../../base/system/index.ts'
 import type { StepResult, TypedValue } from '../../../sql/portable/index.ts'
 import { connected, describeError, gatewayErrorReply, invalidRequest } from '../errors.ts'
@@ -57,6 +60,10 @@ export class HranaLink {
   /** Settles when the last of the deferred reads has been sent. */
   #deferred: Promise<unknown> = Promise.resolve()
   readonly #pending = { frames: 0, chars: 0 }
+  readonly #memory = new Usage(callerMemory, () => ({
+    use: 'responses',
+    caller: { progress: () => bytesTakenBy(this.#socket), giveWay: () => this.#socket.destroy() },
+  }))
   readonly #headers: { authorization?: string } = {}
   /** The services still authorize each call, so this only saves hashing the key. */
   #known:
@@ -67,7 +74,12 @@ export class HranaLink {
     this.#gateway = gateway
     this.#socket = socket
     this.#onFrame = onFrame
-    this.#send = linkFrameWriter(socket, process.nextTick)
+    this.#send = linkFrameWriter(socket, (flush) =>
+      process.nextTick(() => {
+        flush()
+        this.#regulate()
+      }),
+    )
     setMaxListeners(0, this.#lifetime.signal)
   }
 
@@ -80,6 +92,7 @@ export class HranaLink {
     })
     this.#socket.once('close', () => {
       this.#lifetime.abort()
+      this.#memory.set(0)
       for (const cancel of this.#cancels.values()) cancel.abort()
       this.#rollBack()
     })
@@ -181,6 +194,7 @@ export class HranaLink {
   #regulate(): void {
     const socket = this.#socket
     const { frames, chars } = this.#pending
+    this.#memory.set(socket.destroyed ? 0 : socket.writableLength)
     // A socket's timeout does not fire while a write makes progress.
     const timeoutMs = socket.writableLength > UNREAD_BYTES_MAX ? STUCK_MS : 0
     if (timeoutMs !== (socket.timeout ?? 0)) socket.setTimeout(timeoutMs)

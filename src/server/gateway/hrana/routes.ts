@@ -6,6 +6,7 @@
 
 import { z } from 'zod'
 import { DebrosError, OUTCOME_HEADER, REJECTED_OUTCOME } from '../../../base/index.ts'
+import { callerMemory, memoryBusy, Usage } from '../../../base/system/index.ts'
 import type { HttpReply, ShortReply } from '../../http/index.ts'
 import { gatewayErrorReply, invalidRequest } from '../errors.ts'
 import { HRANA_RESPONSE_CHARS } from '../limits.ts'
@@ -98,6 +99,9 @@ export function withHranaError(url: string, reply: ShortReply): ShortReply {
   return { ...reply, body, headers: { ...reply.headers, 'content-type': 'application/json' } }
 }
 
+/** With more results than this, a pipeline runs nothing more on a node that is out of memory. */
+const EARLIER_CHARS = 1024 * 1024
+
 export type PipelineCall = StreamCall & Pick<Call, 'caller'>
 
 export async function runPipeline(
@@ -117,7 +121,15 @@ export async function runPipeline(
     if (request.type === 'store_sql' || request.type === 'close_sql') return texts.handle(request)
     if (results.length > HRANA_RESPONSE_CHARS)
       throw new DebrosError('RESPONSE_TOO_LARGE', 'not run, because the results before it are too large')
-    return await stream.handle(texts.resolve(request), call, async () => requests[i + 1]?.type === 'close')
+    // The earlier results stay while this request may wait for memory.
+    const earlier = new Usage(callerMemory, () => ({ use: 'requests' }))
+    if (results.length > EARLIER_CHARS && callerMemory.isFullWith(2 * results.length)) throw memoryBusy()
+    earlier.set(2 * results.length)
+    try {
+      return await stream.handle(texts.resolve(request), call, async () => requests[i + 1]?.type === 'close')
+    } finally {
+      earlier.set(0)
+    }
   }
   for (const [i, request] of requests.entries()) {
     await texts.pace()

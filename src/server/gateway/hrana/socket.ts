@@ -22,6 +22,9 @@ const MALFORMED = { code: 1002, reason: 'expected Hrana messages in JSON, beginn
  */
 const CLOSE_DELAY_MS = 100
 
+/** A cursor's entries are objects, which take several times their text. */
+const CURSOR_COPIES = 3
+
 interface QueuedStream {
   readonly stream: Stream
   /** Settles after the last request in the queue. */
@@ -116,11 +119,10 @@ class HranaSocket {
 
   #send(message: object): void {
     this.#connection.send(JSON.stringify(message))
-    // Terminate the socket if it holds too much unread data. Backpressure alone does not bound memory: requests already
-    // in flight still produce responses, and a client may never close its cursors.
-    let unread = this.#connection.unsentBytes
-    for (const { bytes } of this.#cursors.values()) unread += bytes
-    if (unread > LIMITS.unreadBytesMax) this.#connection.terminate()
+    // A client may never close its cursors.
+    let kept = 0
+    for (const { bytes } of this.#cursors.values()) kept += bytes
+    this.#connection.keep(CURSOR_COPIES * kept)
   }
 
   /**

@@ -1,8 +1,10 @@
 /** The gateway's WebSockets: accepting, backpressure, pings and closing. */
 
 import type { IncomingMessage } from 'node:http'
+import type { Socket } from 'node:net'
 import { type WebSocket, WebSocketServer } from 'ws'
-import { hasErrorCode } from '../../../base/index.ts'
+import { type Holder, hasErrorCode } from '../../../base/index.ts'
+import { bytesTakenBy, callerMemory, Usage } from '../../../base/system/index.ts'
 import type { HttpUpgrade } from '../../http/index.ts'
 import { invalidRequest } from '../errors.ts'
 import {
@@ -13,6 +15,9 @@ import {
 } from '../limits.ts'
 import type { Call, GatewayContext } from '../route.ts'
 import { protocolFor } from './format.ts'
+
+/** Less than this may be only pongs. */
+const PROGRESS_BYTES = 16 * 1024
 
 /** A WebSocket with backpressure, which closes when the client stops responding. */
 export class SocketConnection {
@@ -25,23 +30,41 @@ export class SocketConnection {
   #handling: Promise<void> = Promise.resolve()
   #unhandledBytes = 0
 
-  constructor(socket: WebSocket) {
+  readonly #memory: Usage
+  #keptBytes = 0
+
+  /** `progress` changes as the client reads. */
+  constructor(socket: WebSocket, holder: () => Holder | undefined, progress: () => number) {
     this.#socket = socket
+    const caller = { progress, giveWay: () => this.terminate() }
+    this.#memory = new Usage(callerMemory, () => ({ use: 'responses', holder: holder(), caller }))
     const markAlive = (): void => {
       this.#isAlive = true
     }
     socket.on('message', markAlive).on('pong', markAlive).on('ping', markAlive)
     // Errors need no handling, because a `close` event always follows.
     socket.on('error', () => {})
-    socket.on('close', () => this.#onRoom())
+    socket.on('close', () => {
+      this.#count()
+      this.#onRoom()
+    })
   }
 
   get isOpen(): boolean {
     return this.#socket.readyState === this.#socket.OPEN
   }
 
-  get unsentBytes(): number {
-    return this.#unsentBytes
+  /** Counts memory that waits for the client besides the unsent messages. */
+  keep(bytes: number): void {
+    this.#keptBytes = bytes
+    this.#count()
+  }
+
+  /** An unsent text is held both as it is and encoded. */
+  #count(): void {
+    this.#memory.set(
+      this.#socket.readyState === this.#socket.CLOSED ? 0 : this.#keptBytes + 2 * this.#unsentBytes,
+    )
   }
 
   onClose(act: () => void): void {
@@ -70,8 +93,10 @@ export class SocketConnection {
     if (!this.isOpen) return
     const bytes = data.length
     this.#unsentBytes += bytes
+    this.#count()
     this.#socket.send(data, { binary: typeof data !== 'string' }, () => {
       this.#unsentBytes -= bytes
+      this.#count()
       if (this.#unsentBytes <= SOCKET_UNSENT_BYTES) this.#onRoom()
     })
   }
@@ -176,7 +201,11 @@ export class Sockets {
     if (!isComplete) throw invalidRequest('this is not a WebSocket upgrade request (RFC 6455)')
   }
 
-  accept({ request, socket, head }: HttpUpgrade, opened: OpenedSocket): void {
+  accept(
+    { request, socket, head }: HttpUpgrade,
+    opened: OpenedSocket,
+    holder: () => Holder | undefined,
+  ): void {
     if (!socket.readable || !socket.writable) {
       opened.cancel()
       socket.destroy()
@@ -184,7 +213,9 @@ export class Sockets {
     }
     // The cast is safe: without `verifyClient`, ws reads only the method and the headers.
     this.#server.handleUpgrade(request as IncomingMessage, socket, head, (webSocket) => {
-      const connection = new SocketConnection(webSocket)
+      const connection = new SocketConnection(webSocket, holder, () =>
+        Math.floor(bytesTakenBy(socket as Socket) / PROGRESS_BYTES),
+      )
       this.#connections.add(connection)
       connection.onClose(() => this.#connections.delete(connection))
       this.#timer ??= setInterval(() => this.#probe(), SOCKET_PING_MS).unref()

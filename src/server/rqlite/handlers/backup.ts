@@ -35,6 +35,7 @@ export const handleBackup = failing('read', async (context) => {
   return {
     status: 200,
     type: options.format === 'sql' ? 'sql' : 'binary',
+    isBackup: true,
     body: parameters.has('compress') ? compressed(chunks) : chunks,
     headers: {
       ...servedByHeader(backup.servedBy),
@@ -170,6 +171,7 @@ export const handleClusterBackup = failing('read', async (context) => {
   return {
     status: 200,
     type: 'binary',
+    isBackup: true,
     body: parameters.has('compress') ? compressed(body) : body,
     headers: { ...servedByHeader(servedBy), 'x-debros-index': String(index) },
   }
@@ -237,5 +239,11 @@ async function excerptReply(archive: ArchiveService, text: string, options: Call
   const index = Number(text)
   if (!Number.isSafeInteger(index) || index < 0) return errorReply(400, 'index must be that of a log entry')
   const { servedBy, chunks } = await archive.excerpt(index, options)
-  return { status: 200, type: 'binary', body: await prefetchFirst(chunks), headers: servedByHeader(servedBy) }
+  return {
+    status: 200,
+    type: 'binary',
+    isBackup: true,
+    body: await prefetchFirst(chunks),
+    headers: servedByHeader(servedBy),
+  }
 }

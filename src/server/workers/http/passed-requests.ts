@@ -1,7 +1,7 @@
 /** On the main thread: serves the requests that one I/O worker forwards. */
 
 import { assert, TransitMap } from '../../../base/index.ts'
-import { ownBytes } from '../../../base/system/index.ts'
+import { callerMemory, ownBytes, Usage } from '../../../base/system/index.ts'
 import {
   checkBodySize,
   HttpError,
@@ -251,6 +251,7 @@ class PassedBody implements RequestBody {
    * it reads.
    */
   #takenBytes = 0
+  readonly #memory = new Usage(callerMemory, () => ({ use: 'requests' }))
   #isReleased = false
   #waiting: ((part: Part) => void) | undefined
   isOver: boolean
@@ -289,7 +290,8 @@ class PassedBody implements RequestBody {
   }
 
   holdMore(bytes: number): void {
-    if (!this.#server.budget.take(bytes)) throw new HttpError(503, TOO_MUCH_DATA)
+    if (!this.#memory.trySet(Math.min(this.#takenBytes + bytes, callerMemory.limitBytes)))
+      throw new HttpError(503, TOO_MUCH_DATA)
     this.#takenBytes += bytes
   }
 
@@ -300,7 +302,7 @@ class PassedBody implements RequestBody {
 
   release(): void {
     this.#isReleased = true
-    this.#server.budget.add(-this.#takenBytes)
+    this.#memory.set(0)
     this.#takenBytes = 0
   }
 
