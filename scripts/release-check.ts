@@ -36,8 +36,10 @@ const STEPS: Readonly<Record<string, Step>> = {
     needs: ['binary', 'build'],
   },
   memory: {
-    what: 'a node works within 512 MB',
-    check: command('npx vitest run test/release/memory/small-machine.test.ts'),
+    what: 'a node works within 512 MB, and no flood of callers makes it exceed its memory',
+    check: command(
+      'npx vitest run test/release/memory/small-machine.test.ts test/release/memory/flood.test.ts --maxWorkers=1',
+    ),
     needs: ['binary', 'build'],
   },
   upgrades: {
