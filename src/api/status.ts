@@ -258,6 +258,10 @@ export interface CheckupFindings {
   readonly secretProblem?: string | undefined
   /** See `ClusterService.upgradeProblem`. */
   readonly upgradeProblem?: string | undefined
+  /** Set if the node's memory for callers is nearly full, or work waits for it. It names no namespace. */
+  readonly memoryProblem?: string | undefined
+  /** With `memoryProblem`, the largest fair shares, in order. Each entry is `<share> <MiB>`. */
+  readonly memoryHolders?: readonly string[]
   /** Statements that SQLite has failed to plan since the node started: a namespace, a space and a count. */
   readonly internalErrors?: readonly string[]
   /** The log entry before which the node waits, because it cannot apply it. 0 if there is none. */

@@ -3,7 +3,7 @@
  * slow.
  */
 
-import type { Checkup } from '../../api/index.ts'
+import { type Checkup, WALLETS_SHARE } from '../../api/index.ts'
 import { formatDuration, parseHostPort } from '../../base/index.ts'
 import { unenforcedKeysWarning } from '../../sql/portable/index.ts'
 import { countsAsFull } from '../disk/fullness.ts'
@@ -26,6 +26,7 @@ export function diagnose(checkups: readonly Checkup[]): Finding[] {
     ...answering.flatMap(stuck),
     ...internalErrors(answering),
     ...answering.flatMap(diskSpace),
+    ...answering.flatMap(memory),
     ...addresses(checkups),
     ...answering.flatMap(staleAddress),
     ...named(answering, 'duplicates').map(duplicate),
@@ -130,6 +131,20 @@ function diskSpace({ id, leader, found: { disk, diskProblem } }: Answering): Fin
       next: 'enlarge the disk, or delete data (docs/operating/recovery.md#full-disk)',
     },
   ]
+}
+
+function memory({ id, found: { memoryProblem, memoryHolders = [] } }: Answering): Finding[] {
+  if (memoryProblem === undefined) return []
+  const holders = memoryHolders.map((entry) => {
+    const [name, ...rest] = entry.split(' ') // `Tenants.holderOf` names the shares
+    if (name === '' || name === 'strangers') return `unidentified callers (${rest.at(-1)} MiB)`
+    const where = name === WALLETS_SHARE ? 'namespaces claimed by wallets' : `"${name}"`
+    return `${rest[0] === 'trusted' ? 'trusted callers' : 'end users'} of ${where} (${rest.at(-1)} MiB)`
+  })
+  const problem = `${id} is short of memory: ${memoryProblem}${holders.length > 0 ? `. Largest holders: ${holders.join(', ')}` : ''}`
+  const next =
+    'if this lasts, have callers ask for less at a time, spread them over more nodes, or give the node more memory (docs/operating/memory.md#memory-for-callers)'
+  return [{ kind: 'memory', problem, next }]
 }
 
 function addresses(checkups: readonly Checkup[]): Finding[] {

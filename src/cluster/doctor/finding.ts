@@ -15,6 +15,7 @@ export interface Finding {
     | 'limits'
     | 'links'
     | 'logins'
+    | 'memory'
     | 'network'
     | 'ports'
     | 'quorum'

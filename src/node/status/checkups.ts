@@ -10,7 +10,7 @@ import {
 import type { EndUsers, Identity } from '../../auth/index.ts'
 import type { OffSiteWriter } from '../../backup/index.ts'
 import { DEFAULT_NAMESPACE, errorMessage } from '../../base/index.ts'
-import { certificatesInUse } from '../../base/system/index.ts'
+import { callerMemory, certificatesInUse } from '../../base/system/index.ts'
 import {
   type Consensus,
   type DataDir,
@@ -108,6 +108,7 @@ export class Checkups {
         appProblems: own(found.appProblems),
         missingLimits: own(found.missingLimits),
         internalErrors: own(found.internalErrors),
+        memoryHolders: own(found.memoryHolders),
         stuckReason: '',
       },
     }))
@@ -186,6 +187,7 @@ export class Checkups {
       otherLeader: this.#components.rollCall.otherLeader,
       missingLimits: this.#missingLimits(),
       internalErrors: [...(sql.internalErrors ?? [])].map(([namespace, count]) => `${namespace} ${count}`),
+      ...memoryFindings(),
       stuckAt: guard.stuck?.index ?? 0,
       stuckReason: guard.stuck?.error.message ?? '',
       tookMs: performance.now() - since,
@@ -202,6 +204,17 @@ export class Checkups {
     })
     return missing.slice(0, MISSING_LIMITS_MAX)
   }
+}
+
+/** The total covers all threads. The rest is the main thread's, which runs all large reads and feeds. */
+function memoryFindings(): Pick<CheckupAnswer, 'memoryProblem' | 'memoryHolders'> {
+  const { usedBytes, limitBytes, status } = callerMemory
+  if (status.waiting === 0 && usedBytes < 0.9 * limitBytes) return { memoryHolders: [] }
+  const mib = (bytes: number): number => Math.ceil(bytes / 2 ** 20)
+  const largest = (all: ReadonlyMap<string, number>) => [...all].sort((a, b) => b[1] - a[1]).slice(0, 3)
+  const use = largest(status.uses)[0]?.[0] ?? 'I/O workers'
+  const memoryProblem = `callers hold ${mib(usedBytes)} of ${mib(limitBytes)} MiB, and ${status.waiting} wait for more. Largest use: ${use}`
+  return { memoryProblem, memoryHolders: largest(status.shares).map(([name, n]) => `${name} ${mib(n)}`) }
 }
 
 function archiveState({ status, copy }: Pick<ArchiveService, 'status' | 'copy'>): ArchiveState {

@@ -60,6 +60,7 @@ const NO_FINDINGS = {
   orphanedRows: [],
   appProblems: [],
   internalErrors: [],
+  memoryHolders: [],
   openedBySignIn: [],
   duplicates: [],
   stuckAt: 0,

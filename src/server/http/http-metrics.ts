@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 import { monitorEventLoopDelay, performance } from 'node:perf_hooks'
 import { AggregatorRegistry, Counter, Gauge, Histogram, Registry } from 'prom-client'
 import type { Counters } from '../../base/index.ts'
-import { certificatesInUse } from '../../base/system/index.ts'
+import { callerMemory, certificatesInUse, MEMORY_USES } from '../../base/system/index.ts'
 import type { HttpServerComponents, HttpServerInit } from './types.ts'
 
 interface ServedRequest {
@@ -19,7 +19,7 @@ interface HttpMetricsComponents {
   readonly counters: Counters
   readonly build: HttpServerInit['build']
   readonly inFlight: () => number
-  /** Whether this is an I/O worker, which only counts requests. The main thread has the other metrics. */
+  /** Whether this is an I/O worker, which only counts its requests and its memory. The main thread has the other metrics. */
   readonly isWorker: boolean
   /** Fetches the current metrics of the I/O workers. */
   readonly others: () => Promise<readonly (readonly object[])[]>
@@ -77,6 +77,7 @@ export class HttpMetrics {
       () => this.#bytes.received,
     )
     addTotal(this.#registry, 'debros_http_sent_bytes_total', 'Bytes sent to clients', () => this.#bytes.sent)
+    addCallerMemory(this.#registry)
     if (isWorker) return
     new Gauge({
       name: 'debros_build_info',
@@ -175,10 +176,25 @@ function addEventCounters(registry: Registry, counters: Counters): void {
   })
 }
 
+/** Each thread reports its own part of the account, and the parts are summed. */
+function addCallerMemory(registry: Registry): void {
+  const [name, help, { counts }] = ['debros_caller_memory', 'Memory held for callers, by use', callerMemory]
+  function collect(this: Gauge): void {
+    for (const use of MEMORY_USES) this.set({ use }, callerMemory.status.uses.get(use) ?? 0)
+  }
+  new Gauge({ name: `${name}_held_bytes`, help, labelNames: ['use'], registers: [registry], collect })
+  addGauge(registry, `${name}_waiting`, 'Requests waiting for memory', () => callerMemory.status.waiting)
+  addTotal(registry, `${name}_waits_total`, 'Waits for memory', () => counts.waits)
+  addTotal(registry, `${name}_rejections_total`, 'Waits for memory that timed out', () => counts.rejections)
+  addTotal(registry, `${name}_given_way_total`, 'Stalled callers that lost memory', () => counts.givenWay)
+}
+
 /** Adds process metrics, under the standard names of the Prometheus client libraries. */
 function addProcessMetrics(registry: Registry): void {
   const registers = [registry]
   addGauge(registry, 'process_resident_memory_bytes', 'Resident memory', () => process.memoryUsage.rss())
+  addGauge(registry, 'debros_caller_memory_limit_bytes', 'Memory for callers', () => callerMemory.limitBytes)
+  addGauge(registry, 'debros_caller_memory_used_bytes', 'Memory callers hold', () => callerMemory.usedBytes)
   const startSeconds = () => Math.round(performance.timeOrigin / 1_000)
   addGauge(registry, 'process_start_time_seconds', 'Start of the process since the epoch', startSeconds)
   addTotal(registry, 'process_cpu_seconds_total', 'CPU time of all threads', () => {

@@ -1,6 +1,7 @@
 import http from 'node:http'
 import net from 'node:net'
 import { describe, expect, onTestFinished, test } from 'vitest'
+import { callerMemory } from '../../../../src/base/system/index.ts'
 import { readBuildInfo } from '../../../../src/cli/build-info.ts'
 import { serve } from './serve.ts'
 
@@ -41,6 +42,30 @@ test('/metrics - a node whose data differs from the others has a number to alert
     diverged: ['node2'],
     unchecked: [],
   })
+})
+
+test('/metrics - the memory for callers: its size, its use, and who waits', async () => {
+  const { ask } = await serve()
+  const { limitBytes, counts } = callerMemory
+  const waits = counts.waits
+  const held = await callerMemory.reserve(limitBytes, { use: 'results' })
+  const waiting = callerMemory.reserve(limitBytes, { use: 'results' })
+  onTestFinished(async () => {
+    held.release()
+    ;(await waiting).release()
+  })
+  const lines = (await ask('GET', '/metrics')).body.split('\n')
+  for (const line of [
+    `limit_bytes ${limitBytes}`,
+    `used_bytes ${limitBytes}`,
+    `held_bytes{use="results"} ${limitBytes}`,
+    'held_bytes{use="feeds"} 0',
+    'waiting 1',
+    `waits_total ${waits + 1}`,
+    'rejections_total 0',
+    'given_way_total 0',
+  ])
+    expect(lines).toContain(`debros_caller_memory_${line}`)
 })
 
 test('/metrics - a node that is not open yet says so', async () => {
