@@ -2,6 +2,7 @@
 import { describe, expect, test } from 'vitest'
 import { DEFAULT_LOGIN_LIMITS } from '../../src/api/access/index.ts'
 import * as identity from '../../src/auth/limits.ts'
+import { MEMORY_LIMITS } from '../../src/base/system/index.ts'
 import { FILE_CACHE_LIMITS } from '../../src/client/replica/host/file-cache.ts'
 import { QUEUE_LIMITS } from '../../src/client/replica/host/write-queue.ts'
 import * as node from '../../src/cluster/defaults.ts'
@@ -21,6 +22,7 @@ import { documentText } from './sources.ts'
 
 /** Section of the document to the modules that it is about. */
 const MODULES: Readonly<Record<string, object>> = {
+  Memory: MEMORY_LIMITS,
   SQL: sql,
   'Key-value store': { ...kv, KV_ADVANCE_MS_MAX },
   Topics: topics,
