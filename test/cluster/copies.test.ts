@@ -2,9 +2,9 @@
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import type { ReplicaEvent, ReplicaRequest } from '../../src/api/index.ts'
 import type { NetworkClient } from '../../src/client/index.ts'
-import { ahead } from '../../src/feeds/sync/replica-turns.ts'
 import { compileSqlite } from '../../src/sql/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
+import { ownMemory } from '../caller-memory.ts'
 import { DeviceCopy } from '../property/device-copy.ts'
 
 const binary = compileSqlite()
@@ -214,11 +214,12 @@ test('copies - a device that leaves during its download frees the read-ahead buf
   await client.database().createTable('CREATE TABLE notes (id INTEGER PRIMARY KEY, photo)')
   await client.database().query(`WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 400)
     INSERT INTO notes SELECT i, zeroblob(50000) FROM n`)
+  const memory = ownMemory(512 * 2 ** 20)
   const request = new DeviceCopy(binary).request(NOTES, { withFrom: false, withHave: false })
   for await (const { type } of client.services().copies.follow(request)) {
     if (type !== 'rows') continue
-    await expect.poll(() => ahead.bytes).toBeGreaterThan(0)
+    await expect.poll(() => memory.status.uses.get('responses')).toBeGreaterThan(5_000_000)
     break
   }
-  await expect.poll(() => ahead.bytes).toBe(0)
+  await expect.poll(() => memory.usedBytes).toBe(0)
 })

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { LARGE_ANSWER_BYTES } from '../../../src/server/http/defaults.ts'
 import { resultBytes } from '../../../src/server/sql-values.ts'
+import { ownMemory } from '../../caller-memory.ts'
 import { rowsResult } from './rqlite/fake-node.ts'
 import { serve } from './rqlite/serve.ts'
 
@@ -17,7 +18,8 @@ test('result size - many small rows take more than their values', () => {
 
 test('result size - a single large answer is sent, whatever the limit', async () => {
   expect(resultBytes([small])).toBeGreaterThan(LARGE_ANSWER_BYTES)
-  const { ask, node } = await serve({ limits: { answerBytesInFlightMax: 1 } })
+  ownMemory(1)
+  const { ask, node } = await serve()
   node.answers(small)
   expect((await ask('GET', '/db/query?q=SELECT')).status).toBe(200)
 })

@@ -9,14 +9,17 @@ import { ClientServer } from '../../../../src/server/client-protocol/client-serv
 import { CLIENT_LIMITS } from '../../../../src/server/client-protocol/limits.ts'
 import { ClientHello, ClientUpload, ClientUploaded } from '../../../../src/wire/index.ts'
 import { FrameStream } from '../../../../src/wire/rpc/index.ts'
+import { ownMemory } from '../../../caller-memory.ts'
 import { streamPair } from '../../wire/rpc/stream-pair.ts'
 
 const MIB = 1024 * 1024
+const MEMORY_BYTES = 128 * MIB
 const ping = { method: 'ping', request: new Uint8Array(), isRead: true, timeoutMs: 30_000 }
 const methods = CLIENT_METHODS as Map<string, unknown>
 
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval', 'performance'] })
+  ownMemory(MEMORY_BYTES)
 })
 afterEach(() => vi.useRealTimers())
 
@@ -170,7 +173,7 @@ test('uploads - a caller gets only its share; beyond it, the request goes whole'
   expect(await hasRoom(greedy, CLIENT_LIMITS.requestBytesMax + 1)).toBe(false)
   let held = 0
   while (await hasRoom(greedy)) held += 8 * MIB
-  expect(held).toBe(CLIENT_LIMITS.uploadsBytesMax / 4)
+  expect(held).toBe(MEMORY_BYTES / 4)
   expect(await hasRoom(other)).toBe(true)
   const call = echo(randomBytes(100_000))
   expect(await settled(prepare(greedy, call))).toBe(call)

@@ -5,7 +5,6 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { ANONYMOUS } from '../../../../src/api/access/index.ts'
 import { sqlRequestToWire } from '../../../../src/api/index.ts'
 import { Counters, DebrosError, silentLogger } from '../../../../src/base/index.ts'
-import { SharedCounts } from '../../../../src/base/system/index.ts'
 import { HOST_DEFAULTS } from '../../../../src/p2p/defaults.ts'
 import { ClientServer } from '../../../../src/server/client-protocol/client-server.ts'
 import {
@@ -15,6 +14,7 @@ import {
 } from '../../../../src/server/client-protocol/limits.ts'
 import { ClientHello, ClientReadLevel, ClientSqlRequest } from '../../../../src/wire/index.ts'
 import { FrameStream, RpcCaller } from '../../../../src/wire/rpc/index.ts'
+import { otherThreads, ownMemory } from '../../../caller-memory.ts'
 import { holdTimeouts } from '../../../clocks.ts'
 import { streamPair } from '../../wire/rpc/stream-pair.ts'
 
@@ -80,16 +80,16 @@ const query = {
   request: ClientSqlRequest.encode({ sql, level: ClientReadLevel.NONE }),
 }
 
-test('client limits - count what I/O workers hold, until such a thread ends', async () => {
-  const { connect, server } = await serve({ allRequestsBytesMax: 1_000 })
-  const caller = connect()
+test('client limits - count what I/O workers hold, until they return it', async () => {
+  const others = otherThreads(950_000)
+  const memory = ownMemory(1_000_000, { others })
+  const caller = (await serve({})).connect()
   await caller.call(ping)
-  const thread = server.forThread(1)
-  new SharedCounts(thread.describe().counts, 1).set('requestBytes', 950)
-  const large = { ...ping, request: new Uint8Array(100) }
+  const large = { ...ping, request: new Uint8Array(100_000) }
   await expect(caller.call(large)).rejects.toMatchObject({ code: 'RPC_BUSY' })
-  thread.close()
+  others.bytes = 0
   await caller.call(large)
+  await expect.poll(() => memory.usedBytes).toBe(0)
 })
 
 test('client limits - connections, from one address and in all', async () => {
@@ -156,16 +156,17 @@ test('only this machine and trusted gateways may present a configured key', asyn
 })
 
 test('client limits - small calls are served while others hold all memory', async () => {
-  const { connect, server } = await serve({})
-  const caller = connect()
+  const limitBytes = 32 * 2 ** 20
+  const others = otherThreads(limitBytes)
+  ownMemory(limitBytes, { others })
+  const caller = (await serve({})).connect()
   await caller.call(ping)
-  const counts = new SharedCounts(server.forThread(1).describe().counts, 1)
-  counts.set('requestBytes', CLIENT_LIMITS.allRequestsBytesMax)
-  counts.set('responseBytes', CLIENT_LIMITS.allResponsesBytesMax)
   await caller.call({ ...ping, request: new Uint8Array(100_000) })
   await expect(caller.call({ ...ping, request: new Uint8Array(200_000) })).rejects.toMatchObject({
     code: 'RPC_BUSY',
   })
+  others.bytes = 10 * limitBytes
+  await caller.call({ ...ping, request: new Uint8Array(10_000) })
 })
 
 test('client limits - nodes that join have room when clients have none left', () => {
@@ -176,11 +177,8 @@ test('client limits - nodes that join have room when clients have none left', ()
 test('client limits - unread results', async () => {
   const expire = holdTimeouts(300)
   const pages = 1_200_000 // the size of ROWS
-  const { connect } = await serve({
-    responsesBytesMax: pages,
-    allResponsesBytesMax: 2.5 * pages,
-    readerPauseMs: 300,
-  })
+  ownMemory(1.7 * pages, { isPatient: true }) // responses may exceed it by half
+  const { connect } = await serve({ responsesBytesMax: 1.5 * pages, readerPauseMs: 300 })
   const slow = connect()
   const rows = await slow.stream(query)
   // A connection may hold one result. Others get the rest.

@@ -6,6 +6,7 @@ import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createAuthorizer } from '../../../../src/api/access/index.ts'
 import type { HttpLimits } from '../../../../src/server/http/types.ts'
+import { ownMemory } from '../../../caller-memory.ts'
 import { holdTimeouts } from '../../../clocks.ts'
 import { rowsResult } from '../rqlite/fake-node.ts'
 import { type Served, serve } from '../rqlite/serve.ts'
@@ -218,10 +219,8 @@ describe('answers that wait for earlier ones', () => {
   })
 
   test('a caller that disconnects - frees its share of the memory for answers', async () => {
-    const { ask, node, socket, answerFirst } = await serveSlowly(
-      { slow: 200_000, next: 200_000 },
-      { answerBytesInFlightMax: 300_000 },
-    )
+    const memory = ownMemory(200_000)
+    const { ask, node, socket, answerFirst } = await serveSlowly({ slow: 200_000, next: 200_000 })
     socket.write(SLOW + SLOW)
     await vi.waitFor(() => expect(node.calls.length).toBe(2))
     socket.destroy()
@@ -231,6 +230,7 @@ describe('answers that wait for earlier ones', () => {
     const both = await Promise.all([ask('GET', '/db/query?q=a'), ask('GET', '/db/query?q=b')])
     expect((await ask('GET', '/metrics')).body).toContain('requests_in_flight 1\n')
     expect(both.map(({ status }) => status)).toContain(200)
+    await expect.poll(() => memory.usedBytes).toBe(0)
   })
 })
 

@@ -5,9 +5,12 @@ import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Counters, silentLogger } from '../../../../src/base/index.ts'
+import { MEMORY_LIMITS } from '../../../../src/base/system/index.ts'
 import { DEFAULT_LIMITS } from '../../../../src/server/http/defaults.ts'
 import { createRqliteServer } from '../../../../src/server/rqlite/index.ts'
 import type { SqlResult, SqlValue } from '../../../../src/sql/index.ts'
+import { ownMemory } from '../../../caller-memory.ts'
+import { holdTimeouts } from '../../../clocks.ts'
 import { FakeNode, rowsResult } from '../rqlite/fake-node.ts'
 import { request, serve } from '../rqlite/serve.ts'
 import { onOneThread } from './one-thread.ts'
@@ -68,23 +71,31 @@ describe('request bodies', () => {
     expect(answer).toMatch(/^HTTP\/1\.1 413 /)
   })
 
-  test('all bodies together - are bounded, until their requests are answered', async () => {
-    const { post, node } = await serve({ limits: { bodyBytesInFlightMax: 1_000 } })
+  onOneThread('all bodies together - are bounded, until their requests are answered', async () => {
+    const memory = ownMemory(1_000_000, { isPatient: true })
+    const expire = holdTimeouts(MEMORY_LIMITS.memoryWaitMs)
+    const { post, node } = await serve()
     const { release } = hold(node)
-    const first = post('/db/execute', ['x'.repeat(600)])
+    const large = () => post('/db/execute', ['x'.repeat(150_000)])
+    const first = large()
     await vi.waitFor(() => expect(node.calls).toHaveLength(1))
-    const second = await post('/db/execute', ['y'.repeat(600)])
-    expect([second.status, second.headers['retry-after']]).toEqual([503, '1'])
+    const second = large()
+    await expect.poll(() => memory.status.waiting).toBe(1)
+    expire()
+    expect(await second).toMatchObject({ status: 503, headers: { 'retry-after': '1' } })
+    const third = large()
+    await expect.poll(() => memory.status.waiting).toBe(1)
     const small = post('/db/execute', ['z'])
     await vi.waitFor(() => expect(node.calls).toHaveLength(2))
+    expect(node.calls[1]?.statements[0]?.sql).toBe('z')
     release()
-    expect((await first).status).toBe(200)
-    expect((await small).status).toBe(200)
-    await vi.waitFor(async () => expect((await post('/db/execute', ['y'.repeat(600)])).status).toBe(200))
+    for (const answer of [first, small, third]) expect((await answer).status).toBe(200)
+    await expect.poll(() => memory.usedBytes).toBe(0)
   })
 
-  test('the data parsed from them - counts, too', async () => {
-    const { post, node } = await serve({ limits: { bodyBytesInFlightMax: 100_000 } })
+  onOneThread('the data parsed from them - counts, too', async () => {
+    ownMemory(100_000)
+    const { post, node } = await serve()
     const { release } = hold(node)
     const many = Array(300).fill(';')
     const first = post('/db/execute', many) // 1,200 bytes, and 300 statements of 256
@@ -148,8 +159,9 @@ describe('connections', () => {
     expect([answer.status, node.calls.length]).toEqual([200, 1])
   })
 
-  test('long URLs of requests in progress - count towards the memory limit', async () => {
-    const { ask, node } = await serve({ limits: { bodyBytesInFlightMax: 1_000_000 } })
+  onOneThread('long URLs of requests in progress - count towards the memory limit', async () => {
+    ownMemory(1_000_000)
+    const { ask, node } = await serve()
     const { release } = hold(node)
     const url = `/db/query?q=${'x'.repeat(400_000)}`
     const first = ask('GET', url)
@@ -503,8 +515,9 @@ describe('answers', () => {
     return socket
   }
 
-  test('large answers in transit - are bounded, except those to writes', { tags: 'ci' }, async () => {
-    const { ask, post, port, node } = await serve({ limits: { answerBytesInFlightMax: 30_000_000 } })
+  onOneThread('large answers in transit - are bounded, except those to writes', { tags: 'ci' }, async () => {
+    ownMemory(20_000_000, { isPatient: true }) // responses may exceed it by half
+    const { ask, post, port, node } = await serve()
     node.answers(rows)
     const slow = await askSlowly(port)
     const refused = await ask('GET', '/db/query?q=SELECT')

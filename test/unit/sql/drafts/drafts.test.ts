@@ -226,12 +226,12 @@ describe('limits', () => {
       new DraftSession(components, new BlockFile(), { limits: {}, replay, sizes: DEFAULT_SQL_LIMITS })
     const first = open()
     first.run([stmt('BEGIN')])
-    expect(first.heldBytes).toBeLessThan(1e6)
+    expect(first.heldBytes.all).toBeLessThan(1e6)
     first.run([stmt('SELECT length(randomblob(3e7))')])
     first.close()
     const second = open()
     second.run([stmt('BEGIN')])
-    expect(second.heldBytes).toBeGreaterThan(1e7)
+    expect(second.heldBytes.all).toBeGreaterThan(1e7)
   })
 
   it('leaves room for other shares when one opens too many drafts', async () => {
