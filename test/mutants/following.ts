@@ -20,6 +20,32 @@ export const FOLLOWING: readonly Bug[] = [
     title: 'a follower misses something and does not hear of it',
     mutants: [
       {
+        what: 'a state that was dropped for its memory comes again without a reset',
+        edits: [
+          edit(
+            'src/feeds/core/subscriber.ts',
+            "this.#reset('history-gone', 'the state was left unread, so it comes again')",
+            'this.#needsState = true',
+          ),
+        ],
+        caughtBy: [
+          unit(
+            'cluster/caller-memory',
+            'watcher with state - gets a reset, and its view is afterwards right',
+          ),
+        ],
+      },
+      {
+        what: 'the rows of a live query come again without a reset, after an old result was dropped for its memory',
+        edits: [edit('src/feeds/queries/live-query.ts', "    this.#has = 'another one'\n", '')],
+        caughtBy: [
+          unit(
+            'cluster/caller-memory',
+            'subscriber of a live query - gets a reset and the right rows, once its old result is dropped',
+          ),
+        ],
+      },
+      {
         what: 'a copy continues with the changes alone, although its caller may read other rows now',
         edits: [edit('src/feeds/sync/replica-feed.ts', 'scope === this.#scope', "scope !== ''")],
         caughtBy: [

@@ -1,13 +1,17 @@
 import { describe, expect, test } from 'vitest'
 import { KEPT, SYSTEM_NAMESPACE } from '../../../src/base/index.ts'
 import { settle } from '../../../src/cluster/log/requests.ts'
+import { Database } from '../../../src/sql/engine/database.ts'
 import { HeldResults } from '../../../src/sql/engine/held-results.ts'
 import { batchRequest } from '../../../src/sql/index.ts'
 import { SQL_MESSAGE_LENGTH_MAX } from '../../../src/sql/limits.ts'
+import { BlockFile } from '../../../src/sql/pages/block-file.ts'
 import { NEW_SESSION } from '../../../src/sql/portable/index.ts'
+import { databaseComponents } from '../../../src/sql/session/open-database.ts'
+import { SessionFactory } from '../../../src/sql/session/session.ts'
 import { atLevel5 } from './batches/level-5.ts'
 import { OLD_ENTRIES, replay } from './oversized-entries.ts'
-import { NAMESPACE, resultsOf, statementsOf, TestEngine, tag } from './support.ts'
+import { binary, NAMESPACE, resultsOf, statementsOf, TestEngine, tag } from './support.ts'
 
 const BUDGET = 100_000
 const text = (length) => `printf('%.*c', ${length}, 'x')`
@@ -63,6 +67,17 @@ describe('one budget', () => {
     )
     expect(outcomes.map((outcome) => resultsOf(outcome)[0].kind === 'error')).toEqual([false, true, false])
     expect(db.rows('SELECT count(*), sum(v) FROM t')).toEqual([[102, 14]])
+  })
+
+  test("a read that the node's memory can never hold fails at once", () => {
+    const sessions = new SessionFactory(binary, false)
+    const components = databaseComponents(() => sessions, { readMemory: 50_000 })
+    const { reads } = new Database(components, new BlockFile())
+    const endless = 'WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i FROM n'
+    expect(reads.read(statementsOf([endless, `${endless} LIMIT 100`]), {})).toMatchObject([
+      { kind: 'error', message: expect.stringContaining("too many values for this node's memory") },
+      { values: { length: 100 } },
+    ])
   })
 
   test('an oversized read fails alone, and leaves the budget to the others', () => {
