@@ -30,11 +30,12 @@ function floodTest(row: Row, kind: Kind, size: keyof typeof SIZES, times: number
       copyOf: seed.node,
     })
     const result = await flood(node, row, { apiKey: seed.apiKeys[kind], scale: times * Number(FLOOD_SCALE) })
-    const { peakBytes, seconds, callers, finished, rejected, cutOff, left, error } = result
+    const { peakBytes, seconds, fastSeconds, callers, finished, rejected, cutOff, left, error } = result
     const codes = Object.entries(rejected).map(([code, count]) => `${count} ${code}`)
     process.stdout.write(
       `${name}: peak ${(peakBytes / 2 ** 20).toFixed()} MiB${node.isInCgroup ? ' in a cgroup' : ''}, ` +
-        `${seconds.toFixed(1)} s, ${callers} callers: ${finished} finished, ${codes.join(' + ') || 0} rejected, ` +
+        `${seconds.toFixed(1)} s (fast callers ${fastSeconds?.toFixed(1) ?? '-'} s), ` +
+        `${callers} callers: ${finished} finished, ${codes.join(' + ') || 0} rejected, ` +
         `${cutOff} cut off, ${left} left${error ? `; FAILED: ${error.message.split('\n')[0]}` : ''}\n`,
     )
     if (error) throw error

@@ -45,6 +45,8 @@ export async function flood(
   const port = { rqlite: http, gateway, url: gateway, library: p2p }[row.via]
   const callers: Awaited<ReturnType<typeof createCaller>>[] = []
   let peakBytes = 0
+  /** How long the fast callers took. Undefined if they have not finished. */
+  let fastSeconds: number | undefined
 
   async function createCaller(speed: Speed, n: number, mustFinish: boolean) {
     const slowness = {
@@ -188,7 +190,10 @@ export async function flood(
 
     for (const caller of fast) caller.start()
     const required = fast.filter(({ mustFinish }) => mustFinish)
-    const finished = Promise.all(required.map(({ done }) => done))
+    const fastStartMs = Date.now()
+    const finished = Promise.all(required.map(({ done }) => done)).then(() => {
+      if (!over.signal.aborted) fastSeconds = (Date.now() - fastStartMs) / 1000
+    })
     await (row.stays ? pause(3 * HOLD_MS) : Promise.all([finished, pause(HOLD_MS)]))
 
     const resumed = ['slow', 'stalled', 'paused'].flatMap((speed) =>
@@ -218,5 +223,12 @@ export async function flood(
   clearTimeout(deadline)
   over.abort()
   await Promise.all([operator.disconnect(), ...callers.map((caller) => caller.leave())])
-  return { ...counts, callers: callers.length, peakBytes, seconds, error: error as Error | undefined }
+  return {
+    ...counts,
+    callers: callers.length,
+    peakBytes,
+    seconds,
+    fastSeconds,
+    error: error as Error | undefined,
+  }
 }
