@@ -9,6 +9,7 @@
 import { withinLimits } from '../call-limits.ts'
 import { DebrosError } from '../errors.ts'
 import type { Holder } from '../fair-shares.ts'
+import { noteGarbage } from './garbage.ts'
 
 export const MEMORY_USES = ['requests', 'results', 'responses', 'feeds', 'transactions'] as const
 export type MemoryUse = (typeof MEMORY_USES)[number]
@@ -26,7 +27,7 @@ const TICK_MS = 250
 /** The stall that is allowed far above the limit, or while a snapshot is needed. */
 const URGENT_STALL_MS = 500
 /** Fractions of the limit. Above the ceiling, even the reserve is closed. */
-const [SMALL, NEARLY_NOTHING, RESERVE, CEILING] = [1 / 64, 1 / 8, 1 / 2, 3 / 2]
+const [SMALL, LARGE, NEARLY_NOTHING, RESERVE, CEILING] = [1 / 64, 1 / 16, 1 / 8, 1 / 2, 3 / 2]
 const NOBODY: Holder = { share: '' }
 
 export interface ReservationInit {
@@ -243,6 +244,11 @@ export class MemoryAccount {
     }
   }
 
+  /** A large part of the account is free only after a collection, which then comes before the next turn. */
+  noteReturned(bytes: number): void {
+    if (bytes > this.limitBytes * LARGE) noteGarbage(bytes)
+  }
+
   /** For `Reservation`. */
   count(reservation: Reservation, bytes: number): void {
     const { holder, use, bytes: before } = reservation
@@ -256,6 +262,7 @@ export class MemoryAccount {
     this.#others?.publish(this.#all.total, this.#blocked !== undefined)
     if (bytes === 0) this.#watched.delete(reservation)
     else if (reservation.caller !== undefined) this.#watch(reservation)
+    this.noteReturned(before - bytes)
     if (bytes < before && this.#queues.size > 0) this.#schedule()
   }
 

@@ -355,7 +355,7 @@ export class GatewayApplication<Services extends DataServices> implements HttpAp
         ? authentication.anonymous
         : await authentication.identify(services, requestInfo)
     source.caller = caller
-    request.holder = () => (isPublic ? { share: 'strangers', caller: address } : this.#holderOf(source))
+    request.holder = () => (isPublic ? { share: '_strangers', caller: address } : this.#holderOf(source))
     checkQuery(route, query, caller)
     if (route.body === undefined && method !== 'GET') await checkNoBody(route, request)
     const body = route.body && parseBody(await request.body.read(), route.body, route)

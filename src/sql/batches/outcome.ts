@@ -5,12 +5,12 @@
  */
 
 import { detailsOf, type SqlReason } from '../../base/index.ts'
+import { noteGarbage } from '../../base/system/garbage.ts'
 import { type AppliedStep, AppliedSteps, type StepColumn } from '../../wire/steps/index.ts'
 import { ByteReader } from '../bytes/byte-reader.ts'
 import { ByteWriter } from '../bytes/byte-writer.ts'
 import { readParameter, writeParameter } from '../bytes/packed-statement.ts'
 import { errorResult } from '../errors.ts'
-import { noteUnusedTable } from '../pages/shared-memory.ts'
 import type {
   ResultColumn,
   SqlBatch,
@@ -66,14 +66,17 @@ export function packDescription(found: StatementDescription | StepError): SqlRes
 }
 
 function pack(wire: Partial<AppliedSteps>, errors: readonly StepError[], time: number): SqlResult[] {
-  const outcome = new Uint8Array(AppliedSteps.encode(wire)) // copy out of the buffer pool, see `encodePlan`
+  const encoded = AppliedSteps.encode(wire)
+  // A small one is copied out of the buffer pool, see `encodePlan`.
+  const outcome = 
+    encoded.length === encoded.buffer.byteLength ? new Uint8Array(encoded.buffer) : new Uint8Array(encoded)
   collectAfter(outcome)
   return [{ kind: 'batch', outcome, time }, ...errors.map(withoutCode)] as SqlResult[] // see `SqlBatchResult`
 }
 
 /** A large outcome leaves several copies of its rows behind, which a thread that is then idle would keep. */
 function collectAfter(outcome: Uint8Array): void {
-  if (outcome.length >= 32 * 2 ** 20) noteUnusedTable(outcome)
+  if (outcome.length >= 32 * 2 ** 20) noteGarbage(outcome.length)
 }
 
 export function withoutCode({ message, details }: StepError): SqlErrorResult {

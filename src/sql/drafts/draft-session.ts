@@ -68,12 +68,12 @@ function undone(reason: SqlReason) {
   return { details: { reason, keptChanges: false } }
 }
 
-/** Once a method has thrown or the transaction has ended, the session can only be closed. */
 export interface HeldBytes {
   readonly memory: number
   readonly all: number
 }
 
+/** Once a method has thrown or the transaction has ended, the session can only be closed. */
 export class DraftSession {
   readonly #components: DraftComponents
   readonly #init: DraftSessionInit

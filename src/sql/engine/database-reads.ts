@@ -30,6 +30,8 @@ export interface EngineReadOptions extends Omit<SqlQueryOptions, 'signal'> {
    * discard the streamed rows. @default all rows are in the result
    */
   readonly handOver?: ((result: number, values: SqlValue[][], columns: Columns) => void) | undefined
+  /** See `RowKeeper`. */
+  readonly onGrowth?: ((memory: number) => void) | undefined
   /** The maximum number of bytes of all results together. @default SQL_RESULT_BYTES_MAX */
   readonly resultBytesMax?: number | undefined
   /** The rows and columns that a sync client is confined to. Set when an app queries its local replica. */
@@ -88,7 +90,7 @@ export class DatabaseReads {
    */
   read(
     statements: readonly SqlStatement[],
-    { deadlineMs, isAbandoned, timeMs, seed, valueBytesMax, ...reading }: EngineReadOptions = {},
+    { deadlineMs, isAbandoned, timeMs, seed, valueBytesMax, onGrowth, ...reading }: EngineReadOptions = {},
   ): SqlResult[] {
     const isLimited = (deadlineMs ?? isAbandoned ?? valueBytesMax) !== undefined
     const isStreamed = reading.resultBytesMax === Number.POSITIVE_INFINITY
@@ -99,6 +101,7 @@ export class DatabaseReads {
         isWanted: true,
         isRead: true,
         memoryMax: this.#database.components.readMemory,
+        onGrowth,
       }),
       ...(isLimited && { limit: { kind: 'deadline', atMs, isAbandoned, valueBytesMax, isStreamed } }),
       timeMs: timeMs ?? this.#database.components.now(),

@@ -5,22 +5,16 @@
  * pressure. A thread that allocates little else would thus retain replaced databases forever. The slot tables of large
  * files do count, but V8 lets a thread's memory triple before it collects them.
  */
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
+import { noteGarbage } from '../../base/system/garbage.ts'
 import type { Versions } from './versions.ts'
 
 export type Slab = Uint8Array<ArrayBuffer> | Uint8Array<SharedArrayBuffer>
 
-/** The amount of unused memory that justifies a forced garbage collection, which blocks the thread for about 10 ms. */
-const COLLECT_BYTES = 32 * 1024 * 1024
 const TABLE_BYTES_MIN = 1024 * 1024
-
-let unusedBytes = 0
 
 /** Call this for memory that the thread no longer uses. */
 export function noteUnused(slabs: readonly (Slab | undefined)[]): void {
-  for (const slab of slabs) if (slab?.buffer instanceof SharedArrayBuffer) unusedBytes += slab.byteLength
-  collectIfDue()
+  for (const slab of slabs) if (slab?.buffer instanceof SharedArrayBuffer) noteGarbage(slab.byteLength)
 }
 
 /**
@@ -28,23 +22,7 @@ export function noteUnused(slabs: readonly (Slab | undefined)[]): void {
  * collects them soon anyway.
  */
 export function noteUnusedTable({ byteLength }: ArrayBufferView): void {
-  if (byteLength < TABLE_BYTES_MIN) return
-  unusedBytes += byteLength
-  collectIfDue()
-}
-
-function collectIfDue(): void {
-  if (unusedBytes < COLLECT_BYTES) return
-  unusedBytes = 0
-  // Deferred, because the caller still refers to the memory.
-  setImmediate(collect)
-}
-
-function collect(): void {
-  // Gives new contexts a `gc` function. The flag applies to the whole process, so turning it off again would race
-  // with other threads.
-  setFlagsFromString('--expose-gc')
-  runInNewContext('gc()')
+  if (byteLength >= TABLE_BYTES_MIN) noteGarbage(byteLength)
 }
 
 /** The number of evicted slabs whose memory is kept for reuse. */

@@ -13,12 +13,10 @@ import { SQL_RESULT_BYTES_MAX } from '../limits.ts'
 /** What a row, a value and a blob take beyond their content: as objects, and again while they are encoded. */
 const OVERHEAD = { row: 96, value: 72, blob: 160 }
 
-/** What a row takes beyond its content. */
-export function overheadOf(row: readonly unknown[]): number {
-  let bytes = OVERHEAD.row + OVERHEAD.value * row.length
-  for (const value of row) if (value instanceof Uint8Array) bytes += OVERHEAD.blob
-  return bytes
-}
+/** How many copies of their content rows leave behind on the way to a socket. */
+const COPIES = 3
+/** How often `onGrowth` is called. */
+const GROWTH_BYTES = 256 * 1024
 
 export const NO_MEMORY_FOR_ROWS =
   "the results have too many values for this node's memory; use LIMIT, or read them as a stream"
@@ -31,6 +29,8 @@ interface RowKeeperInit {
   readonly memoryMax?: number | undefined
   /** Whether a statement fails if its rows exceed that memory. Never set this for a logged write. */
   readonly isRead?: boolean
+  /** Gets the memory of the rows, again and again as a large result grows. */
+  readonly onGrowth?: ((memory: number) => void) | undefined
 }
 
 /** The size of the rows that are held for the caller, and the memory that they take. */
@@ -44,12 +44,15 @@ export class RowKeeper {
   readonly #isRead: boolean
   readonly #rememberBytesMax: number
   readonly #memoryMax: number
+  readonly #onGrowth: RowKeeperInit['onGrowth']
+  #reported = 0
   #bytesLeft: number
   #bytes = 0
   #memory = 0
   #isAgain = false
 
-  constructor({ isWanted, rememberBytesMax = -1, memoryMax = Infinity, isRead = false }: RowKeeperInit) {
+  constructor({ isWanted, rememberBytesMax = -1, memoryMax = Infinity, isRead = false, onGrowth }: RowKeeperInit) {
+    this.#onGrowth = onGrowth
     this.isWanted = isWanted
     this.#isRead = isRead
     this.#rememberBytesMax = rememberBytesMax
@@ -115,6 +118,12 @@ export class RowKeeper {
   count(bytes: number, row?: readonly unknown[]): void {
     this.#bytesLeft -= bytes
     this.#bytes += bytes
-    this.#memory += bytes + (row === undefined ? 0 : overheadOf(row))
+    this.#memory += bytes
+    if (row === undefined) return
+    this.#memory += OVERHEAD.row + OVERHEAD.value * row.length
+    for (const value of row) if (value instanceof Uint8Array) this.#memory += OVERHEAD.blob
+    if (this.#onGrowth === undefined || this.#memory < this.#reported + GROWTH_BYTES) return
+    this.#reported = this.#memory
+    this.#onGrowth(this.#memory + COPIES * this.#bytes)
   }
 }

@@ -1,5 +1,6 @@
 /** The main loop of a reader thread: runs each group of reads at the version that comes with it. */
 import { DebrosError, toCallError } from '../../base/index.ts'
+import { callerMemory } from '../../base/system/index.ts'
 import { Database } from '../engine/database.ts'
 import type { EngineReadOptions } from '../engine/database-reads.ts'
 import type { Publication } from '../engine/publication.ts'
@@ -406,7 +407,18 @@ export class ReaderHost {
       this.#sendPiece({ id, result, values, columns }, isAbandoned, transfer)
     }
     const pausedMs = (): number => this.#pausedMs
-    return this.#engine[kind](namespace, statements, { ...request.options, isAbandoned, handOver, pausedMs })
+    const options = { ...request.options, isAbandoned, handOver, pausedMs }
+    if (kind === 'stream') return this.#engine.stream(namespace, statements, options)
+    let needed = 0
+    const onGrowth = (memory: number): void => {
+      needed = memory
+      this.#sendPiece({ id, result: 0, values: [], columns: NO_COLUMNS, memory }, isAbandoned, [])
+    }
+    try {
+      return this.#engine.query(namespace, statements, Object.assign(options, { onGrowth }))
+    } finally {
+      callerMemory.noteReturned(needed)
+    }
   }
 
   #sendPiece(piece: ResultPiece, isAbandoned: (() => boolean) | undefined, transfer: ArrayBuffer[]): void {

@@ -91,6 +91,8 @@ export interface ResultPiece {
   readonly columns: Columns
   /** The payload of an offline sync read, sent instead of `values`. */
   readonly synced?: ReplicaPiece
+  /** The memory that a query's rows need so far, sent instead of `values`. */
+  readonly memory?: number
 }
 
 export type ReaderMessage = { readonly piece: ResultPiece } | ReaderProgress

@@ -12,7 +12,6 @@ import {
   type ReadResponse,
   type ResultPiece,
 } from './reader-protocol.ts'
-import { memoryOf } from './result-memory.ts'
 import { Backlog } from './version-feed.ts'
 
 /** A read that a caller has requested. */
@@ -54,7 +53,6 @@ interface AssignedRead {
   isWithdrawn: boolean
   /** The rows received so far for each large result, by result index. */
   readonly rows: Map<number, (readonly SqlValue[])[]>
-  rowsBytes: number
   /** The number of streamed chunks that the consumer has not taken yet. Undefined until the first chunk arrives. */
   untaken: number | undefined
 }
@@ -182,7 +180,6 @@ export class ReaderThread {
         givenMs,
         isWithdrawn: false,
         rows: new Map(),
-        rowsBytes: 0,
         untaken: undefined,
       })
     }
@@ -266,11 +263,8 @@ export class ReaderThread {
       })
       return
     }
-    if (given !== undefined) {
-      given.rowsBytes += memoryOf(piece.values)
-      if (given.read.mayHold?.(given.rowsBytes) === false) given.rows.clear()
-      else addRows(given.rows, piece)
-    }
+    if (given?.read.mayHold?.(piece.memory ?? 0) === false) given.rows.clear()
+    else if (given !== undefined && piece.memory === undefined) addRows(given.rows, piece)
     setImmediate(next)
   }
 

@@ -1,9 +1,6 @@
 /** This node's memory for result rows, see `RowKeeper`. A full heap would end the process. */
 import type { Holder } from '../../base/index.ts'
 import { callerMemory, planMemory, type Reservation } from '../../base/system/index.ts'
-import { rowsBytes } from '../portable/index.ts'
-import { overheadOf } from '../statements/row-keeper.ts'
-import type { SqlValue } from '../types.ts'
 
 const { callerBytes } = planMemory()
 
@@ -29,13 +26,6 @@ export class NeedsMemory extends Error {
   }
 }
 
-/** The memory of rows until they are sent: as objects, and while they are encoded. */
-export function memoryOf(rows: readonly (readonly SqlValue[])[]): number {
-  let bytes = 2 * rowsBytes(rows)
-  for (const row of rows) bytes += overheadOf(row)
-  return bytes
-}
-
 /**
  * Runs a read whose size is unknown. `attempt` gets a function to call as the rows grow, which throws `NeedsMemory`.
  * The read then drops its rows, waits with none, and starts again. The server counts the response that it makes of them.
@@ -48,12 +38,11 @@ export async function withResultMemory<T>(
   const init = { use: 'results', holder } as const
   let memory: Reservation | undefined
   const hold = (bytes: number): void => {
+    if (bytes <= (memory?.bytes ?? 0)) return
     memory ??= callerMemory.open(init)
-    if (bytes <= memory.bytes) return
     // The node's own reads never wait. `RowKeeper` ends a read that the whole account cannot hold.
-    if (holder === undefined || (bytes >= callerMemory.limitBytes && memory.bytes >= callerMemory.limitBytes))
-      memory.resize(bytes)
-    else if (!memory.tryResize(bytes))
+    if (holder === undefined) memory.resize(bytes)
+    else if (!memory.tryResize(Math.min(bytes, callerMemory.limitBytes)))
       throw new NeedsMemory(Math.max(GROWTH * bytes, callerMemory.limitBytes / 16))
   }
   for (;;) {
