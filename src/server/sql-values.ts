@@ -35,6 +35,7 @@ export function fitsAsJson(value: unknown): boolean {
 function jsonLength(value: unknown, lengthOf: (text: string) => number): number {
   if (typeof value === 'string') return lengthOf(value) + 3
   if (typeof value !== 'object' || value === null) return String(value).length + 1
+  if ('toJSON' in value && typeof value.toJSON === 'function') return jsonLength(value.toJSON(), lengthOf)
   let length = 3
   if (Array.isArray(value)) for (const item of value) length += jsonLength(item, lengthOf)
   else for (const key in value) length += lengthOf(key) + 3 + jsonLength(Reflect.get(value, key), lengthOf)

@@ -33,6 +33,7 @@ export const LAYERS: readonly string[] = [
  */
 const SEPARATE = [
   'base/system',
+  'base/garbage',
   'base/proxy',
   'wire/noise',
   'wire/rpc',

@@ -6,7 +6,7 @@ import { MemoryAccount, type OtherThreads } from './memory-account.ts'
 
 const KEY = 'debros.callerMemory'
 /** A row for each thread that holds memory. */
-const [ROWS, OWNER, KIB, LACKS_ROOM, WORDS] = [16, 0, 1, 2, 3]
+const [ROWS, OWNER, KIB, LACKS_ROOM, WORDS] = [32, 0, 1, 2, 3]
 
 // Threads inherit this from the thread that starts them.
 const words =

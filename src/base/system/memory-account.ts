@@ -9,7 +9,7 @@
 import { withinLimits } from '../call-limits.ts'
 import { DebrosError } from '../errors.ts'
 import type { Holder } from '../fair-shares.ts'
-import { noteGarbage } from './garbage.ts'
+import { noteGarbage } from '../garbage/index.ts'
 
 export const MEMORY_USES = ['requests', 'results', 'responses', 'feeds', 'transactions'] as const
 export type MemoryUse = (typeof MEMORY_USES)[number]
@@ -19,9 +19,10 @@ export const MEMORY_LIMITS = Object.freeze({
   countedBytesMin: 16 * 1024,
   /** How long work waits for memory. */
   memoryWaitMs: 120_000,
-  /** How long a restricted and a trusted caller may stall while their memory is needed. */
+  /** How long a caller may stall while its memory is needed: a restricted one, a trusted one, and any in a long overload. */
   restrictedStallMs: 2_000,
-  trustedStallMs: 8_000,
+  trustedStallMs: 6_000,
+  overloadStallMs: 2_000,
 })
 const TICK_MS = 250
 /** The stall that is allowed far above the limit, or while a snapshot is needed. */
@@ -170,6 +171,10 @@ export class MemoryAccount {
   readonly #watched = new Set<Reservation>()
   /** The first waiter whose holder has a right to more, but for whom there is no room. */
   #blocked: Waiter | undefined
+  /** Work that could not wait, and has found no room. It will probably be retried. */
+  #refused: { readonly bytes: number; leftMs: number } | undefined
+  /** For how long there has been a lack of room, or a queue. */
+  #scarceMs = 0
   #snapshotsWanted = 0
   #timer: NodeJS.Timeout | undefined
   #isScheduled = false
@@ -246,7 +251,7 @@ export class MemoryAccount {
 
   /** A large part of the account is free only after a collection, which then comes before the next turn. */
   noteReturned(bytes: number): void {
-    if (bytes > this.limitBytes * LARGE) noteGarbage(bytes)
+    if (bytes > this.limitBytes * LARGE) noteGarbage(2 * bytes) // with what it was made from
   }
 
   /** For `Reservation`. */
@@ -259,7 +264,7 @@ export class MemoryAccount {
     reservation.bytes = bytes
     this.#all.add(holder, bytes - before)
     addTo(this.#uses, use, bytes - before)
-    this.#others?.publish(this.#all.total, this.#blocked !== undefined)
+    this.#publish()
     if (bytes === 0) this.#watched.delete(reservation)
     else if (reservation.caller !== undefined) this.#watch(reservation)
     this.noteReturned(before - bytes)
@@ -270,9 +275,22 @@ export class MemoryAccount {
   allows(reservation: Reservation, bytes: number): boolean {
     // Otherwise a stream of newcomers could keep a waiter out for ever.
     const mayPass = this.#queues.size === 0 || reservation.hasHadTurn || reservation.isLasting
-    return (
-      this.#fitsInReserve(reservation, bytes) || (mayPass && this.#verdict(reservation, bytes) === 'fits')
-    )
+    if (this.#fitsInReserve(reservation, bytes)) return true
+    const verdict = mayPass ? this.#verdict(reservation, bytes) : undefined
+    if (verdict === 'no room') {
+      this.#refused = { bytes: bytes - reservation.bytes, leftMs: MEMORY_LIMITS.trustedStallMs }
+      this.#startTimer()
+    }
+    return verdict === 'fits'
+  }
+
+  get #lacksRoom(): boolean {
+    const bytes = this.#blocked?.bytes ?? this.#refused?.bytes
+    return bytes !== undefined && this.usedBytes + bytes > this.limitBytes
+  }
+
+  #publish(): void {
+    this.#others?.publish(this.#all.total, this.#lacksRoom)
   }
 
   #mayUseReserve({ isLasting }: Reservation, bytes: number): boolean {
@@ -329,7 +347,7 @@ export class MemoryAccount {
       reservation.resize(bytes)
       waiter.start()
     }
-    this.#others?.publish(this.#all.total, this.#blocked !== undefined)
+    this.#publish()
   }
 
   #watch(reservation: Reservation): void {
@@ -343,7 +361,11 @@ export class MemoryAccount {
 
   /** Stalls are measured in ticks, so that a busy thread does not take its own delay for a caller's. */
   #tick(): void {
+    if (this.#refused !== undefined) this.#refused.leftMs -= TICK_MS
+    if (this.#refused?.leftMs === 0) this.#refused = undefined
     this.#dispatch() // other threads may have returned memory
+    const isScarce = this.#queues.size > 0 || this.#refused !== undefined || this.#others?.lackRoom
+    this.#scarceMs = isScarce ? this.#scarceMs + TICK_MS : 0
     for (const one of this.#watched) {
       const progress = one.caller?.progress()
       one.stalledMs = progress === undefined || progress !== one.progress ? 0 : one.stalledMs + TICK_MS
@@ -358,7 +380,7 @@ export class MemoryAccount {
       one.caller?.giveWay()
       one.resize(0)
     }
-    if (this.#watched.size + this.#queues.size > 0) return
+    if (this.#watched.size + this.#queues.size > 0 || this.#refused !== undefined) return
     clearInterval(this.#timer)
     this.#timer = undefined
   }
@@ -367,8 +389,11 @@ export class MemoryAccount {
   #allowedStallMs({ holder, caller }: Reservation, waiting: ReadonlySet<string | undefined>): number {
     const { pinsForMs } = caller ?? {}
     if (this.isFullWith(0) || (pinsForMs !== undefined && this.#snapshotsWanted > 0)) return URGENT_STALL_MS
-    const lacksRoom = this.usedBytes + (this.#blocked?.bytes ?? 0) > this.limitBytes || this.#others?.lackRoom
+    const lacksRoom = this.usedBytes > this.limitBytes || this.#lacksRoom || this.#others?.lackRoom
     if (!lacksRoom && !waiting.has(holder.share)) return pinsForMs ?? Number.POSITIVE_INFINITY
-    return holder.caller === undefined ? MEMORY_LIMITS.trustedStallMs : MEMORY_LIMITS.restrictedStallMs
+    const { restrictedStallMs, trustedStallMs, overloadStallMs } = MEMORY_LIMITS
+    if (holder.caller !== undefined) return restrictedStallMs
+    // Otherwise each wave of stalled callers would delay the others by the whole allowance.
+    return this.#scarceMs > trustedStallMs ? overloadStallMs : trustedStallMs
   }
 }

@@ -4,20 +4,21 @@
  * whole request was rolled back, the list holds only that error.
  */
 
+import { noteGarbage } from '../../base/garbage/index.ts'
 import { detailsOf, type SqlReason } from '../../base/index.ts'
-import { noteGarbage } from '../../base/system/garbage.ts'
 import { type AppliedStep, AppliedSteps, type StepColumn } from '../../wire/steps/index.ts'
 import { ByteReader } from '../bytes/byte-reader.ts'
 import { ByteWriter } from '../bytes/byte-writer.ts'
 import { readParameter, writeParameter } from '../bytes/packed-statement.ts'
 import { errorResult } from '../errors.ts'
-import type {
-  ResultColumn,
-  SqlBatch,
-  StatementDescription,
-  StepError,
-  StepResult,
-  TypedValue,
+import {
+  type ResultColumn,
+  rowsBytes,
+  type SqlBatch,
+  type StatementDescription,
+  type StepError,
+  type StepResult,
+  type TypedValue,
 } from '../portable/index.ts'
 import type { AnySqlResult, SqlErrorResult, SqlResult } from '../types.ts'
 import { decodeLegacyOutcome } from './legacy/batch-format.ts'
@@ -26,6 +27,7 @@ import type { AppliedBatch } from './types.ts'
 
 /** The protobuf tag (field number and wire type) of a value in a `BatchRow`. */
 const VALUE = 0x0a
+const MANY_ROWS = 1_000
 const NOT_ENCODED = new Uint8Array()
 /** The codes of errors that roll back a whole request. */
 const CODES: Partial<Record<SqlReason, string>> = {
@@ -68,7 +70,7 @@ export function packDescription(found: StatementDescription | StepError): SqlRes
 function pack(wire: Partial<AppliedSteps>, errors: readonly StepError[], time: number): SqlResult[] {
   const encoded = AppliedSteps.encode(wire)
   // A small one is copied out of the buffer pool, see `encodePlan`.
-  const outcome = 
+  const outcome =
     encoded.length === encoded.buffer.byteLength ? new Uint8Array(encoded.buffer) : new Uint8Array(encoded)
   collectAfter(outcome)
   return [{ kind: 'batch', outcome, time }, ...errors.map(withoutCode)] as SqlResult[] // see `SqlBatchResult`
@@ -126,9 +128,12 @@ function errorOf(result: SqlResult | undefined, code?: string): StepError {
 function stepToWire(result: StepResult): AppliedStep {
   if (result.kind !== 'done') return result.kind === 'error' ? { errorCode: result.code } : {}
   const { columns, rowsAffected, lastInsertId } = result
-  writer.begin()
-  for (const row of result.values) for (const value of row) writeParameter(writer, VALUE, value)
-  return { done: { columns, packedRows: writer.take(), rowsAffected, lastInsertId } }
+  // Growing would leave copies behind, whereas memory that is never written costs nothing.
+  const bytes = result.values.length < MANY_ROWS ? 0 : 2 * rowsBytes(result.values)
+  const to = bytes === 0 ? writer : new ByteWriter()
+  to.begin(bytes)
+  for (const row of result.values) for (const value of row) writeParameter(to, VALUE, value)
+  return { done: { columns, packedRows: bytes === 0 ? to.take() : to.written, rowsAffected, lastInsertId } }
 }
 
 function stepFromWire({ done }: AppliedStep): StepResult {

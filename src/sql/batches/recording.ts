@@ -27,6 +27,8 @@ type RecordingInit = Omit<RecordedTransaction, 'steps'> &
     readonly isLegacy?: boolean
     /** The memory for the rows of a draft. A commit has no such limit, because it is local. */
     readonly readMemory?: number | undefined
+    /** See `RowKeeper`. */
+    readonly onGrowth?: ((memory: number) => void) | undefined
   }
 
 const DIGEST_BYTES = 16
@@ -42,14 +44,17 @@ export class Recording extends StepRunner {
   readonly #steps: RecordedStep[] = []
 
   /** Throws `REQUEST_INVALID` for an invalid state. */
-  constructor(session: SqliteSession, { state, seed, salt, isLegacy, readMemory, ...init }: RecordingInit) {
+  constructor(
+    session: SqliteSession,
+    { state, seed, salt, isLegacy, readMemory, onGrowth, ...init }: RecordingInit,
+  ) {
     checkState(state)
     const digest = new StepDigest(isLegacy === true, session.connection.featureLevel >= RESULT_BUDGET_LEVEL)
     super(session, state, {
       keepStatements: false,
       ...init,
       mode: 'request',
-      keeper: new RowKeeper({ isWanted: true, isRead: true, memoryMax: readMemory }), // digests cover all rows
+      keeper: new RowKeeper({ isWanted: true, isRead: true, memoryMax: readMemory, onGrowth }), // digests cover all rows
       onRow: (row) => digest.add(row),
       seed: (statement, segment) => statementSeed(seed, statement, segment, salt),
       elapsedMs: () => 0,

@@ -41,6 +41,8 @@ export interface DraftComponents {
   readonly now: () => number
   /** The memory for a transaction's rows. @default no limit */
   readonly readMemory?: number
+  /** Gets the memory that more rows need. Throwing ends the transaction. */
+  readonly onRows?: (bytes: number) => void
 }
 
 export interface DraftSessionInit extends Pick<DraftInit, 'limits'> {
@@ -110,9 +112,14 @@ export class DraftSession {
     this.#session.vfs.begin(components.now(), 'write')
     const guard = stepsMax > 0 ? this.#session.guard : undefined
     guard?.begin({ kind: 'steps', steps: Math.floor(BUDGET_SHARE * stepsMax), countsWork, valueBytesMax })
-    const { analyses } = components
-    const { readMemory } = components
-    this.#recording = new Recording(this.#session, { ...replay, analyses, guard, readMemory })
+    const { analyses, readMemory, onRows } = components
+    this.#recording = new Recording(this.#session, {
+      ...replay,
+      analyses,
+      guard,
+      readMemory,
+      onGrowth: onRows,
+    })
     if (this.#limited(() => this.#recording.repeat(replay.steps))) return
     this.close()
     throw draftConflict('another transaction has changed what this one has read')

@@ -5,7 +5,7 @@
  * pressure. A thread that allocates little else would thus retain replaced databases forever. The slot tables of large
  * files do count, but V8 lets a thread's memory triple before it collects them.
  */
-import { noteGarbage } from '../../base/system/garbage.ts'
+import { noteGarbage } from '../../base/garbage/index.ts'
 import type { Versions } from './versions.ts'
 
 export type Slab = Uint8Array<ArrayBuffer> | Uint8Array<SharedArrayBuffer>

@@ -13,10 +13,10 @@ import { SQL_RESULT_BYTES_MAX } from '../limits.ts'
 /** What a row, a value and a blob take beyond their content: as objects, and again while they are encoded. */
 const OVERHEAD = { row: 96, value: 72, blob: 160 }
 
-/** How many copies of their content rows leave behind on the way to a socket. */
-const COPIES = 3
+/** How many copies of its content a row needs on the way to a socket. */
+const COPIES = 4
 /** How often `onGrowth` is called. */
-const GROWTH_BYTES = 256 * 1024
+const GROWTH_BYTES = 512 * 1024
 
 export const NO_MEMORY_FOR_ROWS =
   "the results have too many values for this node's memory; use LIMIT, or read them as a stream"
@@ -29,7 +29,7 @@ interface RowKeeperInit {
   readonly memoryMax?: number | undefined
   /** Whether a statement fails if its rows exceed that memory. Never set this for a logged write. */
   readonly isRead?: boolean
-  /** Gets the memory of the rows, again and again as a large result grows. */
+  /** Gets the memory that more rows need until they are sent, again and again as a large result grows. */
   readonly onGrowth?: ((memory: number) => void) | undefined
 }
 
@@ -45,13 +45,19 @@ export class RowKeeper {
   readonly #rememberBytesMax: number
   readonly #memoryMax: number
   readonly #onGrowth: RowKeeperInit['onGrowth']
-  #reported = 0
+  #unreported = 0
   #bytesLeft: number
   #bytes = 0
   #memory = 0
   #isAgain = false
 
-  constructor({ isWanted, rememberBytesMax = -1, memoryMax = Infinity, isRead = false, onGrowth }: RowKeeperInit) {
+  constructor({
+    isWanted,
+    rememberBytesMax = -1,
+    memoryMax = Infinity,
+    isRead = false,
+    onGrowth,
+  }: RowKeeperInit) {
     this.#onGrowth = onGrowth
     this.isWanted = isWanted
     this.#isRead = isRead
@@ -120,10 +126,12 @@ export class RowKeeper {
     this.#bytes += bytes
     this.#memory += bytes
     if (row === undefined) return
-    this.#memory += OVERHEAD.row + OVERHEAD.value * row.length
-    for (const value of row) if (value instanceof Uint8Array) this.#memory += OVERHEAD.blob
-    if (this.#onGrowth === undefined || this.#memory < this.#reported + GROWTH_BYTES) return
-    this.#reported = this.#memory
-    this.#onGrowth(this.#memory + COPIES * this.#bytes)
+    let overhead = OVERHEAD.row + OVERHEAD.value * row.length
+    for (const value of row) if (value instanceof Uint8Array) overhead += OVERHEAD.blob
+    this.#memory += overhead
+    this.#unreported += overhead + COPIES * bytes
+    if (this.#unreported < GROWTH_BYTES) return
+    this.#onGrowth?.(this.#unreported)
+    this.#unreported = 0
   }
 }

@@ -12,14 +12,13 @@ import { DebrosError, FairScheduler, FairSlots, type Holder } from '../../base/i
 import { callerMemory, Usage } from '../../base/system/index.ts'
 import { onlyReads } from '../batches/step-text.ts'
 import type { RecordedStep } from '../batches/types.ts'
-import type { HeldBytes } from '../drafts/draft-session.ts'
-import { type DraftSessionInit, draftConflict } from '../drafts/draft-session.ts'
+import { type DraftSessionInit, draftConflict, type HeldBytes } from '../drafts/draft-session.ts'
 import type { Draft, DraftInit, DryRunner } from '../drafts/types.ts'
 import { SchemaKeys } from '../drafts/warm-sessions.ts'
 import type { Publication } from '../engine/publication.ts'
 import type { SqlLimits, SqlReadLimits } from '../limits.ts'
 import { startsWithKeys } from '../session/stored-settings.ts'
-import { type DraftConnection, DraftThread } from './draft-thread.ts'
+import { type DraftConnection, DraftThread, tooManyDrafts } from './draft-thread.ts'
 import { isUntrusted, WAIT_MS } from './read-shares.ts'
 import type { ReaderPool } from './reader-pool.ts'
 
@@ -57,11 +56,6 @@ function pinOf({ published }: ReaderPool, keys: SchemaKeys, namespace: string) {
     changeCounter: view?.changeCounter,
     file: view?.whole(),
   }
-}
-
-function tooManyDrafts(): DebrosError {
-  const message = 'too many or too large transactions are open on this node; retry, or use another node'
-  return new DebrosError('SQL_BUSY', message, { retryable: true })
 }
 
 export class DraftPool {
@@ -248,7 +242,10 @@ export class DraftPool {
     draft.home = undefined
   }
 
-  /** Grows the draft's reservation to cover `heldBytes`. Throws if that exceeds its holder's fair share: a draft may have the write lease, so it never waits. */
+  /**
+   * Grows the draft's reservation to cover `heldBytes`. Throws if that exceeds its holder's fair share: a draft may have
+   * the write lease, so it never waits.
+   */
   #reserve({ holder, releases, memory }: OpenDraft, heldBytes: HeldBytes): void {
     if (heldBytes.memory > callerMemory.limitBytes)
       throw new DebrosError(

@@ -3,7 +3,8 @@
  * one SQLite connection per transaction, and runs one call at a time.
  */
 import type { Worker } from 'node:worker_threads'
-import { type Remote, timerMs } from '../../base/index.ts'
+import { DebrosError, type Remote, timerMs } from '../../base/index.ts'
+import { callerMemory, forgetMemoryOf } from '../../base/system/index.ts'
 import { DraftSession, type DraftSessionInit } from '../drafts/draft-session.ts'
 import { dryRun } from '../drafts/dry-run.ts'
 import type { DryRunCommand } from '../drafts/types.ts'
@@ -25,6 +26,11 @@ import { Backlog } from './version-feed.ts'
 type DraftCalls = ReturnType<typeof draftCalls>
 export type DraftConnection = Remote<ReturnType<DraftCalls['open']>>
 
+export function tooManyDrafts(): DebrosError {
+  const message = 'too many or too large transactions are open on this node; retry, or use another node'
+  return new DebrosError('SQL_BUSY', message, { retryable: true })
+}
+
 /**
  * The methods that a draft thread serves. Each draft has its own page-to-slot table, for its pinned version. All drafts
  * share one view of the page memory (slabs), which tracks the newest version.
@@ -33,12 +39,18 @@ export function draftCalls(binary: SqliteBinary, init: Extract<WorkerInit, { rol
   const pages = new Pages(init.pageFile && new PageFile(init.pageFile))
   const analyses = Object.assign(new AnalysisCache(), { featureLevel: init.featureLevel })
   const sessions = new SessionFactory(binary, init.foreignKeys, { featureLevel: init.featureLevel })
+  const rows = callerMemory.open({ use: 'results' })
   const components = {
     sessions,
     analyses,
     warm: new WarmSessions(sessions),
     now: Date.now,
     readMemory: RESULT_MEMORY.read,
+    // A draft may have the write lease, so it never waits.
+    onRows(bytes: number): void {
+      if (!rows.tryResize(Math.min(rows.bytes + bytes, callerMemory.limitBytes))) throw tooManyDrafts()
+      setImmediate(() => rows.resize(0)) // the server counts the response
+    },
   }
   return {
     follow(changes: readonly PagesChange[]): void {
@@ -86,7 +98,8 @@ export class DraftThread {
     this.#worker = worker
     this.#state = state
     this.remote = callWorker(worker, (cause) => (this.#failure ??= readFailed(cause)))
-    this.ended = new Promise((resolve) => worker.once('exit', resolve))
+    const { threadId } = worker
+    this.ended = new Promise((resolve) => worker.once('exit', resolve)).then(() => forgetMemoryOf(threadId))
     const started = (): number => (this.#startedMs = performance.now())
     this.remote.call('follow', []).then(started, started)
     if (isAdditional)

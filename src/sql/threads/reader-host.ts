@@ -410,9 +410,9 @@ export class ReaderHost {
     const options = { ...request.options, isAbandoned, handOver, pausedMs }
     if (kind === 'stream') return this.#engine.stream(namespace, statements, options)
     let needed = 0
-    const onGrowth = (memory: number): void => {
-      needed = memory
-      this.#sendPiece({ id, result: 0, values: [], columns: NO_COLUMNS, memory }, isAbandoned, [])
+    const onGrowth = (bytes: number): void => {
+      needed += bytes
+      this.#sendPiece({ id, result: 0, values: [], columns: NO_COLUMNS, memory: needed }, isAbandoned, [])
     }
     try {
       return this.#engine.query(namespace, statements, Object.assign(options, { onGrowth }))

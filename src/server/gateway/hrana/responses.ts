@@ -18,6 +18,8 @@ export interface HranaError {
 
 type Done = Extract<StepResult, { kind: 'done' }>
 
+const LAZY_ROWS_MIN = 10_000
+
 const CODES: ReadonlyMap<string, string> = new Map([
   ['SQLITE_ERROR', 'SQLITE_UNKNOWN'],
   ['TRANSACTION_EXPIRED', 'STREAM_EXPIRED'],
@@ -95,8 +97,25 @@ function countsToJson({ rowsAffected, lastInsertId }: Done): object {
   return { affected_row_count: rowsAffected, last_insert_rowid: lastInsertId?.toString() ?? null }
 }
 
+/** A row of a large result, whose values would take several times its memory if they were all converted first. */
+class LazyRow {
+  readonly #values: readonly TypedValue[]
+
+  constructor(values: readonly TypedValue[]) {
+    this.#values = values
+  }
+
+  toJSON(): object {
+    return this.#values.map(valueToJson)
+  }
+}
+
+function rowsToJson({ values }: Done): object[] {
+  return values.map((row) => (values.length < LAZY_ROWS_MIN ? row.map(valueToJson) : new LazyRow(row)))
+}
+
 function resultToJson(result: Done): object {
-  const rows = result.values.map((row) => row.map(valueToJson))
+  const rows = rowsToJson(result)
   const unmeasured = { rows_read: 0, rows_written: 0, query_duration_ms: 0 }
   return { cols: columnsToJson(result.columns), rows, ...countsToJson(result), ...unmeasured }
 }
@@ -129,7 +148,7 @@ export function cursorEntries(results: readonly StepResult[]): object[] {
     if (result.kind === 'skipped') return []
     if (result.kind === 'error') return [{ type: 'step_error', step, error: errorToJson(result) }]
     const begin = { type: 'step_begin', step, cols: columnsToJson(result.columns) }
-    const rows = result.values.map((row) => ({ type: 'row', row: row.map(valueToJson) }))
+    const rows = rowsToJson(result).map((row) => ({ type: 'row', row }))
     return [begin, ...rows, { type: 'step_end', ...countsToJson(result) }]
   })
 }
