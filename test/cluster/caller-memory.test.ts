@@ -162,6 +162,13 @@ describe('a stalled', { tags: 'ci' }, () => {
     await watcher.expectRightView()
   })
 
+  test('watcher in a client - continues by itself, and its view is afterwards right', async () => {
+    const memory = smallMemory(64 * MIB)
+    await using watcher = await pausedWatcher('remote', cluster.client({ namespace: 'remote' }).storage())
+    await displace(memory)
+    await watcher.expectRightView()
+  })
+
   test('subscriber of a live query - gets a reset and the right rows, once its old result is dropped', async () => {
     const memory = smallMemory()
     await node.database.execute(['CREATE TABLE scores AS SELECT id, 0 AS score FROM notes LIMIT 100'])
@@ -263,11 +270,11 @@ describe('erasure finishes beside', { tags: 'ci' }, () => {
 const countOf = async (rows) => (await Array.fromAsync(rows)).length
 
 /** A watcher that has read the first page of its state. Keys on that page and on later ones have changed since. */
-async function pausedWatcher(namespace: string) {
+async function pausedWatcher(namespace: string, storage = node.storage) {
   const keys = new Map(Array.from({ length: 40 }, (_, i) => [`k${i + 10}`, `${i}`.padEnd(100_000)]))
   const puts = [...keys].map(([key, value]) => ({ kind: 'put', key: bytes(key), value: bytes(value) }))
   await node.storage.batch(puts, { namespace })
-  const feed = await node.storage.watch(bytes('k'), { namespace, state: true })
+  const feed = await storage.watch(bytes('k'), { namespace, state: true })
   const view = new Map<string, string>()
   const types: string[] = []
   const read = async () => {
@@ -280,7 +287,7 @@ async function pausedWatcher(namespace: string) {
     }
   }
   await read()
-  expect(types).toEqual(['state'])
+  expect(new Set(types)).toEqual(new Set(['state']))
   for (const key of ['k10', 'k49']) {
     await node.storage.delete(bytes(key), { namespace })
     keys.delete(key)

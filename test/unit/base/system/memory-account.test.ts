@@ -17,10 +17,15 @@ const PERCENT = LIMIT / 100
 const [SHOP, BANK] = [{ share: 'shop' }, { share: 'bank' }]
 const [EVE, ANNA] = ['eve', 'anna'].map((caller) => ({ share: 'app', caller }))
 
+/** These bytes are not real, so there is no garbage to collect. */
+class Account extends MemoryAccount {
+  override noteReturned(): void {}
+}
+
 let account: MemoryAccount
 beforeEach(() => {
   vi.useFakeTimers()
-  account = new MemoryAccount(LIMIT)
+  account = new Account(LIMIT)
 })
 afterEach(() => vi.useRealTimers())
 
@@ -63,6 +68,7 @@ async function expectEmpty(): Promise<void> {
   await pass()
   expect(account.usedBytes).toBe(0)
   expect(account.status).toMatchObject({ waiting: 0, uses: new Map(), shares: new Map() })
+  await pass(trustedStallMs) // for so long, a refusal is remembered
   expect(vi.getTimerCount()).toBe(0)
 }
 
@@ -284,6 +290,23 @@ describe('giving way', () => {
     expect([own.mock.calls.length, foreign.mock.calls.length]).toEqual([1, 0])
   })
 
+  test('a stalled caller does for work that cannot wait, so that a retry succeeds', async () => {
+    const giveWay = stall(90, EVE)
+    const retry = () => mayTake(60, { use: 'feeds', holder: SHOP })
+    expect(retry()).toBe(false)
+    await pass(restrictedStallMs + 1_000)
+    expect([giveWay.mock.calls.length, retry()]).toEqual([1, true])
+  })
+
+  test('in a long overload, a trusted caller has less time', async () => {
+    hold(100)
+    ask(50, { holder: BANK })
+    await pass(2 * trustedStallMs)
+    const giveWay = stall(10, SHOP)
+    await pass(MEMORY_LIMITS.overloadStallMs + 1_000)
+    expect(giveWay).toHaveBeenCalledOnce()
+  })
+
   test('a slow reader does not, nor one that waits for the node, nor a backup', async () => {
     const slow = stall(40, EVE, { progress: () => Math.floor(Date.now() / (restrictedStallMs / 2)) })
     const waiting = stall(40, ANNA, { progress: () => undefined })
@@ -323,7 +346,7 @@ describe('giving way', () => {
 describe('other threads', () => {
   test('their bytes count, and a waiter notices when they are returned', async () => {
     const others = { ...otherThreads(70 * PERCENT), publish: vi.fn() }
-    account = new MemoryAccount(LIMIT, others)
+    account = new Account(LIMIT, others)
     const waiter = ask(50)
     await pass()
     expect([account.usedBytes, waiter.reservation]).toEqual([70 * PERCENT, undefined])
@@ -337,7 +360,7 @@ describe('other threads', () => {
 
   test('a stalled caller gives way to their waiters', async () => {
     const others = otherThreads()
-    account = new MemoryAccount(LIMIT, others)
+    account = new Account(LIMIT, others)
     const giveWay = stall(50, EVE)
     await pass(2 * restrictedStallMs)
     expect(giveWay).not.toHaveBeenCalled()
@@ -379,7 +402,7 @@ test('whatever the mix, every waiter is served once the holders finish, and noth
   }
   const property = fc.asyncProperty(fc.array(job, { maxLength: 25, size: 'max' }), async (jobs) => {
     vi.clearAllTimers()
-    account = new MemoryAccount(LIMIT)
+    account = new Account(LIMIT)
     let outcomes: PromiseSettledResult<void>[] | undefined
     void Promise.allSettled(jobs.map(run)).then((all) => (outcomes = all))
     // Even one at a time, they need less than this.
