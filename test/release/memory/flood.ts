@@ -22,7 +22,7 @@ const HEAD_START_MS = 3_000
 /** The least time that fast and stalled callers share. */
 const HOLD_MS = 2_000
 const RETRY_MS = 500
-const SLOW_BYTES_PER_SECOND = 1e6
+const SLOW_BYTES_PER_SECOND = 3e6
 /** How many slow, stalled and paused callers each continue at the end. */
 const RESUMED = 2
 /** Only reached by a flood that hangs. */
