@@ -84,7 +84,7 @@ export const LIVE_QUERY_LIMITS = Object.freeze({
 
 /** The memory of rows that are kept with a text of each, for comparing. Texts may take two bytes a character, as may values. */
 export function comparedRowsBytes(characters: number, rows: number, columns: number): number {
-  return 4 * characters + rows * (240 + 48 * columns)
+  return 4 * characters + rows * (240 + 80 * columns)
 }
 
 /** Limits for offline sync. */
