@@ -343,6 +343,7 @@ export class MemoryAccount {
       queue.delete(waiter)
       this.#queues.delete(key)
       if (queue.size > 0) this.#queues.set(key, queue)
+      this.#refused = undefined // it may have been this waiter
       reservation.hasHadTurn = true
       reservation.resize(bytes)
       waiter.start()
