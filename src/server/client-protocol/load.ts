@@ -77,7 +77,8 @@ export class SessionLoad {
     this.#load = addLoads(this.#load, change)
     this.#node.add(change.calls)
     if (change.requestBytes !== 0) this.#requests.set(memoryOfRequests(this.#load.requestBytes))
-    if (change.responseBytes !== 0) this.#responses.set(this.#load.responseBytes)
+    if (change.responseBytes !== 0 || change.chunkBytes !== 0)
+      this.#responses.set(this.#load.responseBytes + this.#load.chunkBytes)
   }
 
   /**

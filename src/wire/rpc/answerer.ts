@@ -22,15 +22,18 @@ export interface CallLoad {
   readonly calls: number
   readonly requestBytes: number
   readonly responseBytes: number
+  /** Of streamed responses. No limit of a connection counts them, or paused streams would fail its other calls. */
+  readonly chunkBytes: number
 }
 
-export const NO_LOAD: CallLoad = Object.freeze({ calls: 0, requestBytes: 0, responseBytes: 0 })
+export const NO_LOAD: CallLoad = Object.freeze({ calls: 0, requestBytes: 0, responseBytes: 0, chunkBytes: 0 })
 
 export function addLoads(a: CallLoad, b: CallLoad): CallLoad {
   return {
     calls: a.calls + b.calls,
     requestBytes: a.requestBytes + b.requestBytes,
     responseBytes: a.responseBytes + b.responseBytes,
+    chunkBytes: a.chunkBytes + b.chunkBytes,
   }
 }
 
@@ -88,6 +91,7 @@ interface Call {
   running: boolean
   response: OutgoingMessage | undefined
   responseBytes: number
+  isSendingChunk?: boolean
   stream: OutgoingStream | undefined
 }
 
@@ -196,7 +200,7 @@ export class Answerer {
   dropResponses(error: DebrosError): void {
     const waiting = new Set(
       [...this.#calls.values()]
-        .filter(({ responseBytes }) => responseBytes > 0)
+        .filter(({ responseBytes, isSendingChunk }) => responseBytes > 0 || isSendingChunk)
         .map(({ incoming }) => incoming),
     )
     this.refuse(error, (incoming) => waiting.has(incoming))
@@ -256,7 +260,7 @@ export class Answerer {
       stream: undefined,
     }
     this.#calls.set(id, call)
-    this.#init.onLoad({ calls: 1, requestBytes, responseBytes: 0 })
+    this.#init.onLoad({ ...NO_LOAD, calls: 1, requestBytes })
     this.#take(call, data)
   }
 
@@ -295,7 +299,8 @@ export class Answerer {
       const message = 'too many responses wait to be sent'
       throw new DebrosError('RPC_BUSY', message, { retryable: true, outcome: 'unknown' })
     }
-    this.#hold(call, response.length)
+    call.responseBytes = response.length
+    this.#init.onLoad({ ...NO_LOAD, responseBytes: response.length })
     call.response = new OutgoingMessage(response, {
       call: id,
       head: { response: { sizeBytes: response.length } },
@@ -304,20 +309,20 @@ export class Answerer {
     this.#sender.add(call.response)
   }
 
-  #hold(call: Call, responseBytes: number): void {
-    this.#init.onLoad({ ...NO_LOAD, responseBytes: responseBytes - call.responseBytes })
-    call.responseBytes = responseBytes
-  }
-
   /** Streams a response. Closes the `chunks` iterator if the caller cancels. */
   async #respondInParts(call: Call, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const { pauseMsMax = Infinity } = this.#init
     const stream = new OutgoingStream(this.#sender, { call: call.id, signal: call.abort.signal, pauseMsMax })
     call.stream = stream
     for await (const chunk of chunks) {
-      this.#hold(call, chunk.length)
-      await stream.send(chunk)
-      this.#hold(call, 0)
+      call.isSendingChunk = true
+      this.#init.onLoad({ ...NO_LOAD, chunkBytes: chunk.length })
+      try {
+        await stream.send(chunk)
+      } finally {
+        call.isSendingChunk = false
+        this.#init.onLoad({ ...NO_LOAD, chunkBytes: -chunk.length })
+      }
     }
     await stream.end()
     this.#end(call, undefined)
@@ -333,7 +338,7 @@ export class Answerer {
 
   #release(call: Call): void {
     const { requestBytes, responseBytes } = call
-    this.#init.onLoad({ calls: -1, requestBytes: -requestBytes, responseBytes: -responseBytes })
+    this.#init.onLoad({ ...NO_LOAD, calls: -1, requestBytes: -requestBytes, responseBytes: -responseBytes })
   }
 
   #sendError(id: number, error: DebrosError): void {

@@ -6,6 +6,7 @@ import { ANONYMOUS } from '../../../../src/api/access/index.ts'
 import { sqlRequestToWire } from '../../../../src/api/index.ts'
 import { Counters, DebrosError, silentLogger } from '../../../../src/base/index.ts'
 import { HOST_DEFAULTS } from '../../../../src/p2p/defaults.ts'
+import { CLIENT_METHODS } from '../../../../src/server/client-protocol/client-methods.ts'
 import { ClientServer } from '../../../../src/server/client-protocol/client-server.ts'
 import {
   CLIENT_LIMITS,
@@ -178,7 +179,7 @@ test('client limits - unread results', async () => {
   const expire = holdTimeouts(300)
   const pages = 1_200_000 // the size of ROWS
   ownMemory(1.7 * pages, { isPatient: true }) // responses may exceed it by half
-  const { connect } = await serve({ responsesBytesMax: 1.5 * pages, readerPauseMs: 300 })
+  const { connect } = await serve({ responsesBytesMax: pages, readerPauseMs: 300 })
   const slow = connect()
   const rows = await slow.stream(query)
   // A connection may hold one result. Others get the rest.
@@ -192,6 +193,22 @@ test('client limits - unread results', async () => {
   }
   await expect(read()).rejects.toMatchObject({ code: 'RPC_STREAM_EXPIRED' })
   await (await slow.stream(query))[Symbol.asyncIterator]().next()
+})
+
+test('client limits - paused streams count in the account, and do not fail the other calls of their connection', async () => {
+  const memory = ownMemory(2 ** 30)
+  const endless = async function* () {
+    for (;;) yield new Uint8Array(500_000)
+  }
+  const methods = CLIENT_METHODS as Map<string, unknown>
+  methods.set('endless', async () => endless())
+  onTestFinished(() => void methods.delete('endless'))
+  const caller = (await serve({ responsesBytesMax: 1_200_000 })).connect()
+  for (let i = 0; i < 3; i++) await caller.stream({ ...ping, method: 'endless' })
+  await expect.poll(() => memory.usedBytes).toBe(1_500_000)
+  await caller.call(ping)
+  caller.close()
+  await expect.poll(() => memory.usedBytes).toBe(0)
 })
 
 test('client limits - calls in progress, and the size of requests', async () => {
