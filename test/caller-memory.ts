@@ -35,5 +35,5 @@ export function ownMemory(limitBytes: number, { others, isPatient }: OwnMemoryIn
 
 /** Stands in for the process's other threads. */
 export function otherThreads(bytes = 0) {
-  return { bytes, lackRoom: false, publish(_bytes: number, _lacksRoom: boolean) {} }
+  return { bytes, lastingBytes: 0, requestBytes: 0, lacksRoom: false, publish(_own: object) {} }
 }

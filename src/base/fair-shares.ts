@@ -20,6 +20,11 @@ export interface Holder {
   readonly count?: (counter: 'readTimeMs' | 'rejections', amount: number) => void
 }
 
+/** The part of a holder that can be sent to another thread. */
+export function cloneableHolder(holder: Holder | undefined): Holder | undefined {
+  return holder && { share: holder.share, caller: holder.caller }
+}
+
 /**
  * Divides a fixed number of slots among shares (groups of callers). Slots cannot be preempted, so some must stay free
  * for latecomers.

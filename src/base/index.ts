@@ -48,7 +48,14 @@ export {
 } from './errors.ts'
 export { batchesFrom, type EventBatch, EventStream, type Events, eventsIn } from './event-stream.ts'
 export { AttemptFailure, Failover, randomRequestId } from './failover.ts'
-export { FairScheduler, FairSlots, type Holder, SharedLimit, type Sharer } from './fair-shares.ts'
+export {
+  cloneableHolder,
+  FairScheduler,
+  FairSlots,
+  type Holder,
+  SharedLimit,
+  type Sharer,
+} from './fair-shares.ts'
 export {
   BATCH_LEVEL,
   checkLevel,

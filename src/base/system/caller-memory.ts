@@ -6,7 +6,7 @@ import { MemoryAccount, type OtherThreads } from './memory-account.ts'
 
 const KEY = 'debros.callerMemory'
 /** A row for each thread that holds memory. */
-const [ROWS, OWNER, KIB, LACKS_ROOM, WORDS] = [32, 0, 1, 2, 3]
+const [ROWS, OWNER, KIB, LASTING_KIB, REQUEST_KIB, LACKS_ROOM, WORDS] = [32, 0, 1, 2, 3, 4, 5]
 
 // Threads inherit this from the thread that starts them.
 const words =
@@ -26,13 +26,21 @@ const others: OtherThreads = {
   get bytes() {
     return 1024 * sumOfOthers(KIB)
   },
-  get lackRoom() {
+  get lastingBytes() {
+    return 1024 * sumOfOthers(LASTING_KIB)
+  },
+  get requestBytes() {
+    return 1024 * sumOfOthers(REQUEST_KIB)
+  },
+  get lacksRoom() {
     return sumOfOthers(LACKS_ROOM) > 0
   },
-  publish(bytes, lacksRoom) {
+  publish({ bytes, lastingBytes, requestBytes, lacksRoom }) {
     own ??= rows.find((row) => Atomics.compareExchange(words, row + OWNER, 0, threadId + 1) === 0)
     if (own === undefined) return
     Atomics.store(words, own + KIB, Math.ceil(bytes / 1024))
+    Atomics.store(words, own + LASTING_KIB, Math.ceil(lastingBytes / 1024))
+    Atomics.store(words, own + REQUEST_KIB, Math.ceil(requestBytes / 1024))
     Atomics.store(words, own + LACKS_ROOM, Number(lacksRoom))
   },
 }
@@ -42,12 +50,13 @@ export const callerMemory: MemoryAccount = new MemoryAccount(planMemory().caller
 /** Call this when a thread has exited. */
 export function forgetMemoryOf(exitedThreadId: number): void {
   const row = rows.find((one) => Atomics.load(words, one + OWNER) === exitedThreadId + 1)
-  if (row !== undefined) for (const word of [KIB, LACKS_ROOM, OWNER]) Atomics.store(words, row + word, 0)
+  if (row !== undefined) for (let word = WORDS - 1; word >= OWNER; word--) Atomics.store(words, row + word, 0)
 }
 
 /** The bytes that the kernel has accepted. Node has no public figure that moves during one large write. */
 export function bytesTakenBy(socket: Socket): number {
+  const tcp = (socket as { _parent?: Socket | null })._parent ?? socket // below TLS
   const { bytesWritten = 0, writeQueueSize = 0 } =
-    (socket as { _handle?: Record<string, number> | null })._handle ?? {}
+    (tcp as { _handle?: Record<string, number> | null })._handle ?? {}
   return bytesWritten - writeQueueSize
 }

@@ -29,6 +29,8 @@ const TICK_MS = 250
 const URGENT_STALL_MS = 500
 /** Fractions of the limit. Above the ceiling, even the reserve is closed. */
 const [SMALL, LARGE, NEARLY_NOTHING, RESERVE, CEILING] = [1 / 64, 1 / 16, 1 / 8, 1 / 2, 3 / 2]
+/** The largest work that passes a waiter, as a fraction of what that one needs. */
+const PASSING = 1 / 4
 const NOBODY: Holder = { share: '' }
 
 export interface ReservationInit {
@@ -45,12 +47,18 @@ export interface ReservationInit {
   }
 }
 
-/** How the accounts of a process's threads add up. */
-export interface OtherThreads {
+/** What the accounts of a process's threads add up. */
+export interface ThreadUse {
   readonly bytes: number
-  /** Whether work in another thread is waiting for room. */
-  readonly lackRoom: boolean
-  publish(bytes: number, lacksRoom: boolean): void
+  /** The part that feeds and transactions hold, and the part of requests. */
+  readonly lastingBytes: number
+  readonly requestBytes: number
+  /** Whether work is waiting for room. */
+  readonly lacksRoom: boolean
+}
+
+export interface OtherThreads extends ThreadUse {
+  publish(own: ThreadUse): void
 }
 
 export function memoryBusy(outcome: DebrosError['outcome'] = 'not-applied'): DebrosError {
@@ -157,7 +165,12 @@ export class Usage {
 interface Waiter {
   readonly reservation: Reservation
   readonly bytes: number
+  readonly sinceMs: number
   readonly start: () => void
+}
+
+function queueKey({ share, caller }: Holder, bytes: number): string {
+  return `${share} ${caller} ${Math.floor(Math.log2(bytes) / 3)}`
 }
 
 export class MemoryAccount {
@@ -214,7 +227,7 @@ export class MemoryAccount {
   async reserve(wanted: number, init: ReservationInit, signal?: AbortSignal): Promise<Reservation> {
     const [reservation, bytes] = [this.open(init), Math.min(wanted, this.limitBytes)]
     if (reservation.tryResize(bytes)) return reservation
-    const key = `${reservation.holder.share} ${reservation.holder.caller} ${Math.floor(Math.log2(bytes) / 3)}`
+    const key = queueKey(reservation.holder, bytes)
     const queue = this.#queues.get(key) ?? new Set()
     let waiter: Waiter | undefined
     this.counts.waits++
@@ -223,7 +236,12 @@ export class MemoryAccount {
         { timeoutMs: MEMORY_LIMITS.memoryWaitMs, signal },
         'not-applied',
         (done) => {
-          waiter = { reservation, bytes, start: () => done(undefined, reservation) }
+          waiter = {
+            reservation,
+            bytes,
+            sinceMs: performance.now(),
+            start: () => done(undefined, reservation),
+          }
           this.#queues.set(key, queue.add(waiter))
           this.#schedule()
         },
@@ -273,9 +291,9 @@ export class MemoryAccount {
 
   /** For `Reservation`. */
   allows(reservation: Reservation, bytes: number): boolean {
-    // Otherwise a stream of newcomers could keep a waiter out for ever.
-    const mayPass = this.#queues.size === 0 || reservation.hasHadTurn || reservation.isLasting
     if (this.#fitsInReserve(reservation, bytes)) return true
+    const isNext = !this.#queues.has(queueKey(reservation.holder, bytes)) && this.#passesBlocked(bytes)
+    const mayPass = isNext || reservation.hasHadTurn || reservation.isLasting
     const verdict = mayPass ? this.#verdict(reservation, bytes) : undefined
     if (verdict === 'no room') {
       this.#refused = { bytes: bytes - reservation.bytes, leftMs: MEMORY_LIMITS.trustedStallMs }
@@ -284,13 +302,31 @@ export class MemoryAccount {
     return verdict === 'fits'
   }
 
+  /** Much smaller work may go first, but not for so long that it would keep the waiter out. */
+  #passesBlocked(bytes: number): boolean {
+    if (this.#blocked === undefined) return true
+    const waitedMs = performance.now() - this.#blocked.sinceMs
+    return bytes <= this.#blocked.bytes * PASSING && waitedMs < MEMORY_LIMITS.memoryWaitMs / 2
+  }
+
   get #lacksRoom(): boolean {
     const bytes = this.#blocked?.bytes ?? this.#refused?.bytes
     return bytes !== undefined && this.usedBytes + bytes > this.limitBytes
   }
 
   #publish(): void {
-    this.#others?.publish(this.#all.total, this.#lacksRoom)
+    this.#others?.publish(this.#own)
+  }
+
+  get #own(): ThreadUse {
+    const held = (use: MemoryUse): number => this.#uses.get(use) ?? 0
+    const lastingBytes = held('feeds') + held('transactions')
+    return {
+      bytes: this.#all.total,
+      lastingBytes,
+      requestBytes: held('requests'),
+      lacksRoom: this.#lacksRoom,
+    }
   }
 
   #mayUseReserve({ isLasting }: Reservation, bytes: number): boolean {
@@ -310,9 +346,9 @@ export class MemoryAccount {
     const isFair = this.#all.isFair(holder, own, Math.max(1, free))
     if (isFair && bytes - own <= free) return 'fits'
     // Waiting helps only if memory is about to be returned. Requests may be waiting themselves.
-    const staying = (
-      ['feeds', 'transactions', ...(use === 'requests' ? [] : (['requests'] as const))] as const
-    ).reduce((sum, one) => sum + (this.#uses.get(one) ?? 0), own)
+    let staying = own
+    for (const one of [this.#own, this.#others])
+      staying += (one?.lastingBytes ?? 0) + (use === 'requests' ? 0 : (one?.requestBytes ?? 0))
     const isAlone = this.usedBytes - staying <= this.limitBytes * NEARLY_NOTHING
     if (isAlone && !reservation.isLasting && bytes <= this.limitBytes) return 'fits'
     return isFair ? 'no room' : 'unfair'
@@ -336,8 +372,8 @@ export class MemoryAccount {
       const [waiter] = queue as Iterable<Waiter> as [Waiter] // no queue is empty
       const { reservation, bytes } = waiter
       if (!this.#fitsInReserve(reservation, bytes)) {
-        const verdict = this.#blocked === undefined ? this.#verdict(reservation, bytes) : 'behind'
-        if (verdict === 'no room') this.#blocked = waiter
+        const verdict = this.#passesBlocked(bytes) ? this.#verdict(reservation, bytes) : 'behind'
+        if (verdict === 'no room') this.#blocked ??= waiter
         if (verdict !== 'fits') continue
       }
       queue.delete(waiter)
@@ -365,7 +401,7 @@ export class MemoryAccount {
     if (this.#refused !== undefined) this.#refused.leftMs -= TICK_MS
     if (this.#refused?.leftMs === 0) this.#refused = undefined
     this.#dispatch() // other threads may have returned memory
-    const isScarce = this.#queues.size > 0 || this.#refused !== undefined || this.#others?.lackRoom
+    const isScarce = this.#queues.size > 0 || this.#refused !== undefined || this.#others?.lacksRoom
     this.#scarceMs = isScarce ? this.#scarceMs + TICK_MS : 0
     for (const one of this.#watched) {
       const progress = one.caller?.progress()
@@ -390,7 +426,7 @@ export class MemoryAccount {
   #allowedStallMs({ holder, caller }: Reservation, waiting: ReadonlySet<string | undefined>): number {
     const { pinsForMs } = caller ?? {}
     if (this.isFullWith(0) || (pinsForMs !== undefined && this.#snapshotsWanted > 0)) return URGENT_STALL_MS
-    const lacksRoom = this.usedBytes > this.limitBytes || this.#lacksRoom || this.#others?.lackRoom
+    const lacksRoom = this.usedBytes > this.limitBytes || this.#lacksRoom || this.#others?.lacksRoom
     if (!lacksRoom && !waiting.has(holder.share)) return pinsForMs ?? Number.POSITIVE_INFINITY
     const { restrictedStallMs, trustedStallMs, overloadStallMs } = MEMORY_LIMITS
     if (holder.caller !== undefined) return restrictedStallMs

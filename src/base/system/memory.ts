@@ -42,7 +42,9 @@ export function planMemory(bytes = usableMemoryBytes()): MemoryPlan {
   const spareBytes = Math.max(0, bytes - BASE_BYTES)
   const shares = {
     cacheBytes: Math.floor(bytes >= AMPLE_BYTES ? bytes / 4 : 16 * MIB + spareBytes / 4),
-    callerBytes: Math.floor(Math.min(bytes / 4, getHeapStatistics().heap_size_limit / 2)),
+    callerBytes: Math.floor(
+      Math.min(bytes >= AMPLE_BYTES / 2 ? bytes / 4 : bytes / 6, getHeapStatistics().heap_size_limit / 2),
+    ),
     ioWorkersMax: Math.floor(spareBytes / IO_WORKER_BYTES),
   }
   if (bytes >= AMPLE_BYTES)

@@ -32,6 +32,11 @@ export abstract class LocalStream<Event> extends EventStream<Event> {
     return this.#end !== undefined
   }
 
+  /** Whether the consumer is waiting for events. */
+  get isReading(): boolean {
+    return this.#isReading
+  }
+
   /** Aborted when the stream ends. */
   protected get ending(): AbortSignal {
     this.#ending ??= new AbortController()

@@ -229,7 +229,8 @@ export class Subscriber<Item, Change> extends LocalFeed<Item, Change> {
       if (changes.length === 0) continue
       events.push(this.#eventOf(entry, changes))
       sizeBytes += entry.sizeBytes
-      this.nextBytes = sizeBytes
+      // The reader of a derived feed has no holder, and encodes nothing.
+      if (this.holder !== undefined) this.nextBytes = sizeBytes
       if (events.length >= pageEntriesMax || sizeBytes >= pageBytesMax) return events
     }
     this.#index = Math.max(this.#index, part.through)

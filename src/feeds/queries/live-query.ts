@@ -264,7 +264,11 @@ export class LiveQuery {
     }
     const needed = new Set([...this.#feeds].map(({ seenRows }) => seenRows))
     for (const old of this.#earlier.keys()) if (!needed.has(old)) forget(old)
-    const caller = { progress: () => 0, giveWay: () => forget(rows) }
+    const waits = ({ seenRows, isReading }: LiveFeed): boolean => seenRows === rows && isReading
+    const caller = {
+      progress: () => ([...this.#feeds].some(waits) ? undefined : 0),
+      giveWay: () => forget(rows),
+    }
     const memory = callerMemory.open({ use: 'responses', holder: this.#init.holder, caller })
     this.#earlier.set(rows, memory)
     memory.resize(bytes)

@@ -117,7 +117,9 @@ export class TableHistories {
     { timeoutMs }: { readonly timeoutMs: number },
   ): Promise<HistoryReader<Change>> {
     const options = { timeoutMs, ...(from !== undefined && { from }) }
-    return await this.#components.feeds.subscribe<never, Change>({ ...spec, ...watch }, options)
+    const reader = await this.#components.feeds.subscribe<never, Change>({ ...spec, ...watch }, options)
+    reader.holder = undefined
+    return reader
   }
 }
 

@@ -36,6 +36,7 @@ import { keepReconnecting } from './feeds.ts'
 import { embeddedReplicaReply, withHranaError } from './hrana/routes.ts'
 import { openHranaSocket } from './hrana/socket.ts'
 import { checkFields, checkNoBody, checkQuery } from './known-fields.ts'
+import { PUBLIC_BODY_BYTES } from './limits.ts'
 import type { NodeWide } from './node-wide.ts'
 import { Origins, preflightHeaders } from './origins.ts'
 import { publicFile } from './public-files.ts'
@@ -254,7 +255,6 @@ export class GatewayApplication<Services extends DataServices> implements HttpAp
     return { gateway, services, request, query, remoteAddress: source.remoteAddress, identify }
   }
 
-  /** Undefined in an I/O worker. */
   #holderOf({ caller }: RequestSource): Holder | undefined {
     return caller && this.#context.services()?.identity.holderOf?.(caller.principal)
   }
@@ -358,7 +358,9 @@ export class GatewayApplication<Services extends DataServices> implements HttpAp
     request.holder = () => (isPublic ? { share: '_strangers', caller: address } : this.#holderOf(source))
     checkQuery(route, query, caller)
     if (route.body === undefined && method !== 'GET') await checkNoBody(route, request)
-    const body = route.body && parseBody(await request.body.read(), route.body, route)
+    const body =
+      route.body &&
+      parseBody(await request.body.read(isPublic ? PUBLIC_BODY_BYTES : undefined), route.body, route)
     // Authorize after reading the body, because rights may be revoked while it arrives.
     const decide = (): Decider | Promise<Decider> | undefined =>
       services && this.#parts.deciderFor(services, caller.principal, caller.namespace)

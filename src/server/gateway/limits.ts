@@ -1,5 +1,7 @@
 /** Limits of the gateway. For the limits of its HTTP server, see `src/server/http/defaults.ts`. */
 
+/** The largest body of a route that needs no credential. */
+export const PUBLIC_BODY_BYTES = 256 * 1024
 /** Largest value of the key-value store. */
 export const KV_VALUE_BYTES = 1024 * 1024
 /** Keys per page of a listing: the default and the maximum. */

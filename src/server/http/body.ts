@@ -17,6 +17,8 @@ const DRAINED_BYTES_MAX = 256 * 2 ** 10
 const BLOCK_BYTES = 16 * 1024
 /** A body is held as its chunks, as one buffer, as text, and decoded. */
 const COPIES = 4
+/** While its memory is needed, a body has to arrive within this many of the stalls that are allowed. */
+const STEPS_MAX = 32
 const NOTHING = Buffer.alloc(0)
 
 export const TOO_MUCH_DATA = 'too much request data in flight, try again later'
@@ -149,13 +151,14 @@ export class IncomingBody implements RequestBody {
     if (!this.#hold(COPIES * this.#readBytes)) throw new BodyRefused(503, TOO_MUCH_DATA)
   }
 
-  /** A client that declares a body and does not send it gives way, so it cannot keep others out. */
+  /** A client that declares a body and does not send it gives way, so it cannot keep others out. A trickle does not count. */
   get #memoryInit(): ReservationInit {
-    const progress = () => this.#refuse && Math.floor(this.#readBytes / BLOCK_BYTES)
+    const stepBytes = Math.max(BLOCK_BYTES, (this.#declaredLength ?? 0) / STEPS_MAX)
+    const progress = () => this.#refuse && Math.floor(this.#readBytes / stepBytes)
     return {
       use: 'requests',
       holder: this.#owner.holder?.(),
-      caller: { progress, giveWay: () => this.#refuse?.(tooSlow()) },
+      caller: { progress, giveWay: () => this.#refuse?.(new BodyRefused(503, TOO_MUCH_DATA)) },
     }
   }
 

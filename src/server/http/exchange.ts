@@ -68,6 +68,7 @@ class Exchange extends Served implements HttpRequest {
   holder: HttpRequest['holder']
   #memory: Reservation | undefined
   #sentChunks = 0
+  #isBackup = false
   /**
    * Whether this pipelined request may run without waiting for earlier ones. True if it and all unfinished requests
    * before it on the connection use safe methods, such as GET.
@@ -187,15 +188,16 @@ class Exchange extends Served implements HttpRequest {
   /** Counts a response that is sent in parts: what it holds throughout, and its chunk until the client has taken it. */
   #count(body: Readable, { heldBytes = 0, isBackup = false }: HttpReply): void {
     const response = this.#response
+    this.#isBackup = isBackup
     const count = (bytes: number): void => {
       if (this.#memory === undefined && (bytes < LARGE_ANSWER_BYTES || this.#isOver)) return
-      // A pipelined response has no socket yet, and is as stalled as the one before it.
-      const progress = () => (response.writableLength > 0 ? this.#progress : undefined)
-      const caller = { progress, giveWay: () => cutOff(response) }
+      // A pipelined response has no socket yet, so only its connection can be ended.
+      const giveWay = () => (response.socket ? cutOff(response) : this.#request.socket.destroy())
+      const caller = { progress: () => this.#progress, giveWay }
       this.#memory ??= callerMemory.open({
         use: 'responses',
         holder: this.holder?.(),
-        ...(!isBackup && { caller }),
+        caller,
       })
       this.#memory.resize(bytes)
     }
@@ -207,8 +209,11 @@ class Exchange extends Served implements HttpRequest {
     })
   }
 
-  get #progress(): number {
-    return this.before instanceof Exchange ? this.before.#progress : this.#sentChunks
+  /** A pipelined response is as stalled as the one before it. A backup never gives way. */
+  get #progress(): number | undefined {
+    if (this.#isBackup) return undefined
+    if (this.before instanceof Exchange) return this.before.#progress
+    return this.#response.writableLength > 0 ? this.#sentChunks : undefined
   }
 
   #send(given: HttpReply): void {

@@ -185,6 +185,7 @@ class WorkerSession {
       load.refusal(call.sizeBytes, true) ??
       (async (request, signal) => {
         const principal = await identity.authenticate(presented, this.#components.host)
+        load.holder = identity.holderOf(principal)
         const beganMs = performance.now()
         try {
           return await method(parts, request, dataCallOf(call, { principal, load, signal }))

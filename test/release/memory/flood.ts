@@ -202,7 +202,7 @@ export async function flood(
     const staying = [...required, ...resumed]
     await Promise.all(callers.filter((one) => !staying.includes(one)).map((one) => one.leave()))
     for (const caller of resumed) caller.resume()
-    await Promise.all(staying.map(({ done }) => done))
+    await Promise.all(staying.map((one) => one.done.then(one.leave)))
     await Promise.all([stopSmall(), stopMeanwhile()])
     await row.afterwards?.(operator)
     assert.equal(await term(), termBefore, 'an election has happened')

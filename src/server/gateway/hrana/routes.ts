@@ -109,7 +109,7 @@ export async function runPipeline(
   call: PipelineCall,
 ): Promise<{ body: string; baton: string | null; stream: Stream }> {
   const { stream, texts } = fromBaton(baton, call.caller)
-  let isClosed = false
+  let [isClosed, lacksMemory] = [false, false]
   let results = ''
   const respond = async (request: (typeof requests)[number], i: number): Promise<object> => {
     if (request.type === 'close') {
@@ -121,9 +121,11 @@ export async function runPipeline(
     if (request.type === 'store_sql' || request.type === 'close_sql') return texts.handle(request)
     if (results.length > HRANA_RESPONSE_CHARS)
       throw new DebrosError('RESPONSE_TOO_LARGE', 'not run, because the results before it are too large')
+    // The rest must fail too, or a COMMIT could follow a statement that was skipped.
+    lacksMemory ||= results.length > EARLIER_CHARS && callerMemory.isFullWith(2 * results.length)
+    if (lacksMemory) throw memoryBusy()
     // The earlier results stay while this request may wait for memory.
     const earlier = new Usage(callerMemory, () => ({ use: 'requests' }))
-    if (results.length > EARLIER_CHARS && callerMemory.isFullWith(2 * results.length)) throw memoryBusy()
     earlier.set(2 * results.length)
     try {
       return await stream.handle(texts.resolve(request), call, async () => requests[i + 1]?.type === 'close')

@@ -78,9 +78,11 @@ class HranaSocket {
     const bytes = data.length + (await this.#texts.pace())
     pending.requests++
     pending.bytes += bytes
+    this.#count()
     void responding.then(() => {
       pending.requests--
       pending.bytes -= bytes
+      this.#count()
       pending.onDone()
     })
     while (pending.requests >= LIMITS.pendingRequestsMax || pending.bytes > LIMITS.pendingBytesMax) {
@@ -119,10 +121,13 @@ class HranaSocket {
 
   #send(message: object): void {
     this.#connection.send(JSON.stringify(message))
-    // A client may never close its cursors.
+  }
+
+  /** A client may never close its cursors. */
+  #count(): void {
     let kept = 0
     for (const { bytes } of this.#cursors.values()) kept += bytes
-    this.#connection.keep(CURSOR_COPIES * kept)
+    this.#connection.keep(CURSOR_COPIES * kept, this.#pending.requests > 0)
   }
 
   /**
@@ -152,6 +157,7 @@ class HranaSocket {
         const cursor = find(this.#cursors, request.cursor_id, 'cursor')
         return await this.#enqueue(cursor.owner, async () => {
           const entries = cursor.entries.splice(Math.max(0, cursor.entries.length - request.max_count))
+          if (cursor.entries.length === 0) cursor.bytes = 0
           return { type, entries: entries.reverse(), done: cursor.entries.length === 0 }
         })
       }

@@ -32,11 +32,15 @@ export class SocketConnection {
 
   readonly #memory: Usage
   #keptBytes = 0
+  #isAwaited = false
 
   /** `progress` changes as the client reads. */
   constructor(socket: WebSocket, holder: () => Holder | undefined, progress: () => number) {
     this.#socket = socket
-    const caller = { progress, giveWay: () => this.terminate() }
+    const caller = {
+      progress: () => (this.#unsentBytes === 0 && this.#isAwaited ? undefined : progress()),
+      giveWay: () => this.terminate(),
+    }
     this.#memory = new Usage(callerMemory, () => ({ use: 'responses', holder: holder(), caller }))
     const markAlive = (): void => {
       this.#isAlive = true
@@ -54,9 +58,11 @@ export class SocketConnection {
     return this.#socket.readyState === this.#socket.OPEN
   }
 
-  /** Counts memory that waits for the client besides the unsent messages. */
-  keep(bytes: number): void {
+  /** Counts memory that waits for the client besides the unsent messages. `isAwaited`: the client waits for a response. */
+  keep(bytes: number, isAwaited: boolean): void {
+    if (bytes > this.#keptBytes && this.#keptBytes > 0 && callerMemory.isFullWith(0)) this.terminate()
     this.#keptBytes = bytes
+    this.#isAwaited = isAwaited
     this.#count()
   }
 

@@ -10,7 +10,7 @@ import type {
   IdentityService,
   LookupService,
 } from '../../../api/index.ts'
-import { assert, type Events } from '../../../base/index.ts'
+import { assert, cloneableHolder, type Events } from '../../../base/index.ts'
 import type { SqlMode } from '../../../sql/index.ts'
 import type { ClientServer } from '../../client-protocol/index.ts'
 import { RenewableSubscription } from '../../renewable-subscription.ts'
@@ -32,7 +32,7 @@ export interface BridgedServices {
   readonly storage?: Partial<GuardedStorage>
   readonly pubsub?: GuardedPubSub
   readonly identity?: Pick<IdentityService, 'authenticate' | 'decide' | 'watch'> &
-    Partial<Pick<IdentityService, 'revision'>>
+    Partial<Pick<IdentityService, 'revision' | 'holderOf'>>
   /** Lets I/O workers run reads themselves. @default all reads go to the main thread */
   readonly lookups?: LookupService
 }
@@ -96,8 +96,13 @@ export function bridgeTo(services: BridgedServices) {
     lookups: () => needed(services.lookups).share(),
     permits: ({ principal, mode }: { principal: SentPrincipal; mode: SqlMode }) =>
       needed(services.lookups).permits(receivePrincipal(principal), mode),
-    authenticate: async ({ credential, address }: { credential: Credential; address: string }) =>
-      sendPrincipal(await identity().authenticate(credential, address)),
+    authenticate: async ({ credential, address }: { credential: Credential; address: string }) => {
+      const principal = await identity().authenticate(credential, address)
+      return {
+        principal: sendPrincipal(principal),
+        holder: cloneableHolder(identity().holderOf?.(principal)),
+      }
+    },
     /** Returns the caller's namespace-wide authorization decision for each right. */
     decide: ({ principal: sent, namespace }: { principal: SentPrincipal; namespace: string }) => {
       const principal = receivePrincipal(sent)

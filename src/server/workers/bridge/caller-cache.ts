@@ -5,7 +5,7 @@
 
 import { type Decider, decideWithin, isBound, type Principal } from '../../../api/access/index.ts'
 import type { Credential } from '../../../api/index.ts'
-import { type Remote, toError } from '../../../base/index.ts'
+import { type Holder, type Remote, toError } from '../../../base/index.ts'
 import type { SqlMode } from '../../../sql/index.ts'
 import type { Bridge } from './bridge.ts'
 import { receivePrincipal, sendPrincipal } from './cloning.ts'
@@ -25,6 +25,7 @@ export class CallerCache {
   readonly #permissions = new Map<string, Promise<boolean>>()
   #deciders = new WeakMap<Principal, Map<string, Promise<Decider>>>()
   readonly #resolved = new WeakMap<Promise<Decider>, Decider>()
+  readonly #holders = new WeakMap<Principal, Holder | undefined>()
   #generation = { revision: 0, untilMs: 0, count: 0 }
 
   /** `revision` is the identity service's counter in shared memory. Without it, nothing is cached. */
@@ -36,10 +37,19 @@ export class CallerCache {
   /** A cached `IdentityService.authenticate`. */
   async authenticate(credential: Credential, address: string): Promise<Principal> {
     const ask = (): Promise<Principal> =>
-      this.#bridge.call('authenticate', { credential, address }).then(receivePrincipal)
+      this.#bridge.call('authenticate', { credential, address }).then(({ principal: sent, holder }) => {
+        const principal = receivePrincipal(sent)
+        this.#holders.set(principal, holder)
+        return principal
+      })
     this.#clearIfStale()
     const principal = await this.#once(this.#principals, JSON.stringify([address, credential]), ask)
     return hasExpired(principal) ? await ask() : principal
+  }
+
+  /** The fair share of a principal that `authenticate` has returned. */
+  holderOf(principal: Principal): Holder {
+    return this.#holders.get(principal) ?? { share: '' }
   }
 
   /**

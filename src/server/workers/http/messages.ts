@@ -1,7 +1,7 @@
 /** The protocol between an HTTP server on the main thread and the I/O workers that serve its port. */
 
 import type { IncomingHttpHeaders } from 'node:http'
-import type { CallAnswer, CallMessage } from '../../../base/index.ts'
+import type { CallAnswer, CallMessage, Holder } from '../../../base/index.ts'
 import type { PartData } from '../../../base/system/index.ts'
 import {
   BodyRefused,
@@ -60,6 +60,7 @@ export interface PassedReply extends Omit<HttpReply, 'body'> {
   readonly body?: string | Uint8Array
   /** The body follows in chunks, on demand. */
   readonly inPieces?: boolean
+  readonly holder?: Holder | undefined
 }
 
 /** A worker's counts since its last report. */
@@ -110,6 +111,7 @@ export type MainMessage =
       readonly kind: 'read'
       readonly id: number
       readonly how: 'whole' | 'part'
+      readonly holder: Holder | undefined
       readonly bytesMax: number | undefined
     }
   /** The next chunk of a response. An undefined chunk marks the end, and `failed` aborts the response. */

@@ -1,6 +1,6 @@
 /** On the main thread: serves the requests that one I/O worker forwards. */
 
-import { assert, TransitMap } from '../../../base/index.ts'
+import { assert, cloneableHolder, type Holder, TransitMap } from '../../../base/index.ts'
 import { callerMemory, ownBytes, Usage } from '../../../base/system/index.ts'
 import {
   checkBodySize,
@@ -16,6 +16,7 @@ import {
   errorOf,
   type HttpWorkerMessage,
   type MainMessage,
+  type PassedReply,
   type PassedRequest,
   type Post,
   passedError,
@@ -85,7 +86,8 @@ export class PassedRequests {
     const { id, method, url, headers, remoteAddress } = passed
     const caller = this.#callerOf(passed.caller)
     const { signal } = caller.controller
-    const body = new PassedBody(this.#server, this.#post, passed)
+    const holder = (): Holder | undefined => cloneableHolder(request.holder?.())
+    const body = new PassedBody(this.#server, this.#post, passed, holder)
     const receivedAt = passed.receivedMs - this.#clockMs
     const request: HttpRequest = {
       method,
@@ -109,7 +111,7 @@ export class PassedRequests {
     try {
       const answering = application.answer(request)
       const reply = answering instanceof Promise ? await answering : answering
-      this.#reply(id, request.route, reply, finish)
+      this.#reply(id, request.route, { ...reply, holder: holder() }, finish)
     } catch (error) {
       if (!(error instanceof HttpError))
         logger.error(
@@ -122,7 +124,12 @@ export class PassedRequests {
   }
 
   /** Sends a response to the worker, and calls `finish` once all of it has been sent. */
-  #reply(id: number, route: string, { body, ...head }: HttpReply, finish: () => void): void {
+  #reply(
+    id: number,
+    route: string,
+    { body, ...head }: HttpReply & Pick<PassedReply, 'holder'>,
+    finish: () => void,
+  ): void {
     const post = this.#post
     if (body === undefined || typeof body === 'string') {
       post({ kind: 'reply', id, route, reply: { ...head, ...(body !== undefined && { body }) } })
@@ -244,6 +251,7 @@ class PassedBody implements RequestBody {
   readonly #server: SharedServer
   readonly #post: Post<MainMessage>
   readonly #id: number
+  readonly #holder: () => Holder | undefined
   /** The whole body, if it came with the request. */
   readonly #whole: Uint8Array | undefined
   /**
@@ -251,12 +259,18 @@ class PassedBody implements RequestBody {
    * it reads.
    */
   #takenBytes = 0
-  readonly #memory = new Usage(callerMemory, () => ({ use: 'requests' }))
+  readonly #memory = new Usage(callerMemory, () => ({ use: 'requests', holder: this.#holder() }))
   #isReleased = false
   #waiting: ((part: Part) => void) | undefined
   isOver: boolean
 
-  constructor(server: SharedServer, post: Post<MainMessage>, { id, body }: PassedRequest) {
+  constructor(
+    server: SharedServer,
+    post: Post<MainMessage>,
+    { id, body }: PassedRequest,
+    holder: () => Holder | undefined,
+  ) {
+    this.#holder = holder
     this.#server = server
     this.#post = post
     this.#id = id
@@ -313,7 +327,7 @@ class PassedBody implements RequestBody {
 
   async #requestBody(how: 'whole' | 'part', bytesMax: number): Promise<Uint8Array | undefined> {
     const arrived = new Promise<Part>((resolve) => (this.#waiting = resolve))
-    this.#post({ kind: 'read', id: this.#id, how, bytesMax })
+    this.#post({ kind: 'read', id: this.#id, how, bytesMax, holder: this.#holder() })
     const { chunk, error } = await arrived
     if (error !== undefined) throw errorOf(error)
     return chunk

@@ -223,7 +223,10 @@ class ForwardingApplication implements HttpApplication {
   handle(message: MainMessage): boolean {
     switch (message.kind) {
       case 'reply':
-        this.#settle(message, ({ resolve }) => resolve(this.#replyOf(message.id, message.reply)))
+        this.#settle(message, ({ resolve, request }) => {
+          request.holder = () => message.reply.holder
+          resolve(this.#replyOf(message.id, message.reply))
+        })
         return true
       case 'error':
         this.#settle(message, ({ reject }) => reject(errorOf(message.error)))
@@ -270,9 +273,10 @@ class ForwardingApplication implements HttpApplication {
     return caller
   }
 
-  async #read({ id, how, bytesMax }: Extract<MainMessage, { kind: 'read' }>): Promise<void> {
+  async #read({ id, how, bytesMax, holder }: Extract<MainMessage, { kind: 'read' }>): Promise<void> {
     const passed = this.#passed.get(id)
     if (passed === undefined) return // the response has already arrived
+    passed.request.holder = () => holder
     const { body } = passed.request
     try {
       let chunk: Uint8Array | undefined

@@ -150,6 +150,30 @@ describe('fair shares', () => {
 })
 
 describe('small and large', () => {
+  test('a caller that waits for its own share does not hold up other shares', async () => {
+    hold(35, { holder: EVE })
+    const unfair = ask(20, { holder: EVE })
+    await pass()
+    expect([unfair.reservation, mayTake(20, { holder: BANK })]).toEqual([undefined, true])
+  })
+
+  test('much smaller work passes a waiter for the whole account', async () => {
+    hold(15, { use: 'responses' })
+    const whole = ask(100, { holder: EVE })
+    await pass()
+    expect([mayTake(5, { holder: BANK }), mayTake(30, { holder: SHOP })]).toEqual([true, false])
+    expect(whole.reservation).toBeUndefined()
+  })
+
+  test("a request runs alone beside another thread's feeds, and beside its own body there", () => {
+    account = new Account(LIMIT, {
+      ...otherThreads(50 * PERCENT),
+      lastingBytes: 30 * PERCENT,
+      requestBytes: 20 * PERCENT,
+    })
+    expect([mayTake(90, { use: 'requests' }), mayTake(90)]).toEqual([false, true])
+  })
+
   test('a small request passes a large one of the same caller', async () => {
     hold(100, { holder: SHOP })
     const [large, small] = [ask(40, { holder: SHOP }), ask(1, { holder: SHOP })]
@@ -160,6 +184,7 @@ describe('small and large', () => {
   test('newcomers that would fit cannot keep a large waiter out', async () => {
     const first = hold(40)
     const large = ask(90, { holder: SHOP })
+    await pass(memoryWaitMs / 2)
     const later = ask(20, { holder: BANK })
     await pass()
     expect([mayTake(20, { holder: EVE }), later.reservation]).toEqual([false, undefined])
@@ -350,12 +375,14 @@ describe('other threads', () => {
     const waiter = ask(50)
     await pass()
     expect([account.usedBytes, waiter.reservation]).toEqual([70 * PERCENT, undefined])
-    expect(others.publish).toHaveBeenLastCalledWith(0, true)
+    expect(others.publish).toHaveBeenLastCalledWith(expect.objectContaining({ bytes: 0, lacksRoom: true }))
     others.bytes = 0
     await pass()
-    expect(others.publish).toHaveBeenLastCalledWith(50 * PERCENT, false)
+    expect(others.publish).toHaveBeenLastCalledWith(
+      expect.objectContaining({ bytes: 50 * PERCENT, lacksRoom: false }),
+    )
     waiter.reservation.release()
-    expect(others.publish).toHaveBeenLastCalledWith(0, false)
+    expect(others.publish).toHaveBeenLastCalledWith(expect.objectContaining({ bytes: 0, lacksRoom: false }))
   })
 
   test('a stalled caller gives way to their waiters', async () => {
@@ -364,7 +391,7 @@ describe('other threads', () => {
     const giveWay = stall(50, EVE)
     await pass(2 * restrictedStallMs)
     expect(giveWay).not.toHaveBeenCalled()
-    others.lackRoom = true
+    others.lacksRoom = true
     await pass()
     expect(giveWay).toHaveBeenCalledOnce()
   })
