@@ -16,9 +16,19 @@ export function noteGarbage(bytes: number): void {
   setImmediate(collect)
 }
 
-function collect(): void {
+/**
+ * Also returns the heap's free pages to the system. Otherwise each thread would keep what its largest result has needed.
+ * This blocks the thread for about 100 ms.
+ */
+export function releaseFreePages(): void {
+  unusedBytes = 0
+  setFlagsFromString('--no-flush-liftoff-code') // or all threads would have to compile SQLite again
+  setImmediate(collect, "{ type: 'major', flavor: 'last-resort' }")
+}
+
+function collect(options = ''): void {
   // Gives new contexts a `gc` function. The flag applies to the whole process, so turning it off again would race
   // with other threads.
   setFlagsFromString('--expose-gc')
-  runInNewContext('gc()')
+  runInNewContext(`gc(${options})`)
 }

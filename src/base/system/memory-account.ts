@@ -6,10 +6,11 @@
  * there is no deadlock. Small and lasting uses can also draw on a reserve, so that a flood of large ones does not
  * fail them. Memory that waits for a caller to read or send is taken back when it is needed.
  */
+import { isMainThread } from 'node:worker_threads'
 import { withinLimits } from '../call-limits.ts'
 import { DebrosError } from '../errors.ts'
 import type { Holder } from '../fair-shares.ts'
-import { noteGarbage } from '../garbage/index.ts'
+import { noteGarbage, releaseFreePages } from '../garbage/index.ts'
 
 export const MEMORY_USES = ['requests', 'results', 'responses', 'feeds', 'transactions'] as const
 export type MemoryUse = (typeof MEMORY_USES)[number]
@@ -269,7 +270,9 @@ export class MemoryAccount {
 
   /** A large part of the account is free only after a collection, which then comes before the next turn. */
   noteReturned(bytes: number): void {
-    if (bytes > this.limitBytes * LARGE) noteGarbage(2 * bytes) // with what it was made from
+    // Raft's thread must not pause for long.
+    if (bytes > this.limitBytes / 4 && !isMainThread) releaseFreePages()
+    else if (bytes > this.limitBytes * LARGE) noteGarbage(2 * bytes) // with what it was made from
   }
 
   /** For `Reservation`. */

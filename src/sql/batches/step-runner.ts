@@ -183,6 +183,7 @@ export class StepRunner {
       this.#resultBytes += result.message.length
     }
     if (!this.isInTransaction) this.#options.mode = this.init.mode
+    this.#done = NO_ROWS // a draft would keep the rows until its next step
     return result
   }
 

@@ -28,6 +28,8 @@ import type { WarmSessions } from './warm-sessions.ts'
 const BUDGET_SHARE = 0.9
 /** The encoded size of a parameter that is neither a string nor a blob. */
 const NUMBER_BYTES = 8
+/** The size of a connection's own page cache. */
+const PAGE_CACHE_BYTES = 4 * 1024 * 1024
 /** The statements that leave nothing behind in a connection. */
 const PLAIN_VERB =
   /^(?:begin|commit|end|rollback|savepoint|release|select|values|insert|replace|update|delete|with)$/
@@ -130,14 +132,14 @@ export class DraftSession {
   }
 
   /**
-   * `memory` is what this draft has written and recorded; steps count twice, because two threads each hold a copy.
-   * `all` adds temporary files, and SQLite's growth, which earlier drafts may have caused, since instances are reused.
+   * `memory` is what this draft has cached, written and recorded; steps count twice, because two threads each hold a copy.
+   * `all` adds temporary files, and all of SQLite's growth, which earlier drafts may have caused, since instances are reused.
    */
   get heldBytes(): HeldBytes {
     if (!this.#recording.isInTransaction) return { memory: 0, all: 0 } // the session is about to be closed
     const { initialBytes, memoryBytes, vfs } = this.#session
-    const memory = this.#file.writtenBytes + 2 * this.#recordedBytes
-    return { memory, all: memory + memoryBytes - initialBytes + vfs.temporaryBytes }
+    const [own, growth] = [this.#file.writtenBytes + 2 * this.#recordedBytes, memoryBytes - initialBytes]
+    return { memory: own + Math.min(growth, PAGE_CACHE_BYTES), all: own + growth + vfs.temporaryBytes }
   }
 
   /** See `Draft.run`. */

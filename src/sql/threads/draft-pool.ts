@@ -114,6 +114,11 @@ export class DraftPool {
           const [statements] = args
           const sinceMs = performance.now()
           const ran = await connection.call('run', args)
+          if (ran.rowsBytes > 0) {
+            const rows = callerMemory.open({ use: 'results', holder })
+            rows.resize(ran.rowsBytes)
+            setImmediate(() => rows.release()) // the server counts the response
+          }
           this.#readers.slow.note(
             onlyReads(statements) ? 'read' : 'write',
             { namespace, statements },

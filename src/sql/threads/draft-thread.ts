@@ -49,7 +49,7 @@ export function draftCalls(binary: SqliteBinary, init: Extract<WorkerInit, { rol
     // A draft may have the write lease, so it never waits.
     onRows(bytes: number): void {
       if (!rows.tryResize(Math.min(rows.bytes + bytes, callerMemory.limitBytes))) throw tooManyDrafts()
-      setImmediate(() => rows.resize(0)) // the server counts the response
+      setImmediate(() => rows.resize(0)) // the pool takes over
     },
   }
   return {
@@ -70,8 +70,9 @@ export function draftCalls(binary: SqliteBinary, init: Extract<WorkerInit, { rol
         }),
         run(args: Parameters<DraftSession['run']>) {
           const known = draft.recorded.length
+          const rowsBefore = rows.bytes
           const outcome = draft.run(...args)
-          return { outcome, recorded: draft.recorded.slice(known), heldBytes: draft.heldBytes }
+          return { outcome, rowsBytes: rows.bytes - rowsBefore, recorded: draft.recorded.slice(known), heldBytes: draft.heldBytes }
         },
       }
     },

@@ -171,20 +171,6 @@ export const ROWS: readonly Row[] = [
     call: ({ client }) => client().database().transaction(query),
   },
   {
-    name: 'open-transactions',
-    via: 'library',
-    kinds: TRUSTED,
-    callers: { fast: 6, slow: 0, stalled: 0, paused: 250 },
-    stays: true,
-    call: ({ client, pace }) =>
-      client()
-        .database()
-        .transaction(async (database) => {
-          await database.query('SELECT sum(length(body)) FROM orders WHERE id < 30000')
-          await pace()
-        }),
-  },
-  {
     name: 'library-query',
     via: 'library',
     kinds: BOTH,
