@@ -327,8 +327,6 @@ export const PUBSUB_LIMITS = Object.freeze({
   /** Events waiting for one subscriber. */
   unreadEventsMax: 10_000,
   unreadBytesMax: 4 * MIB,
-  /** Total size of the unread events of all subscribers on a node. */
-  allUnreadBytesMax: 256 * MIB,
   /** Total size of the messages waiting to be sent to other nodes. */
   unsentBytesMax: 64 * MIB,
   /** Durable topics in the whole cluster. */

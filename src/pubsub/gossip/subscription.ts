@@ -1,19 +1,14 @@
 /** The queue of one subscriber. */
 import type { TopicEvent, TopicSubscription } from '../../api/index.ts'
-import { assert, type EventBatch, EventStream, eventsIn, Waker } from '../../base/index.ts'
+import { type EventBatch, EventStream, eventsIn, Waker } from '../../base/index.ts'
+import { callerMemory, MEMORY_LIMITS, Usage } from '../../base/system/index.ts'
 import { checkMeta } from './checks.ts'
 import { PUBSUB_LIMITS } from './limits.ts'
 
 /** Memory overhead per event, excluding its data. */
 const EVENT_BYTES = 64
 
-/** The total size of unread events across all subscribers on a node. */
-interface UnreadTotal {
-  bytes: number
-}
-
 interface SubscriptionInit {
-  readonly unread: UnreadTotal
   /** Whether to deliver presence events as well as messages. */
   readonly presence: boolean
   readonly onUpdate: (meta: unknown) => void
@@ -27,6 +22,11 @@ export class Subscription extends EventStream<TopicEvent> implements TopicSubscr
   #bytes = 0
   #end: { readonly error: Error | undefined } | undefined
   readonly #waker = new Waker()
+  #reads = 0
+  readonly #memory = new Usage(callerMemory, () => ({
+    use: 'responses',
+    caller: { progress: () => this.#reads, giveWay: () => this.#giveWay() },
+  }))
   readonly #closeListeners: (() => void)[] = []
 
   constructor(init: SubscriptionInit) {
@@ -51,12 +51,16 @@ export class Subscription extends EventStream<TopicEvent> implements TopicSubscr
   }
 
   #hasRoom(events: number, bytes: number): boolean {
-    const { unreadEventsMax, unreadBytesMax, allUnreadBytesMax } = PUBSUB_LIMITS
-    return (
-      this.#events + events <= unreadEventsMax &&
-      this.#bytes + bytes <= unreadBytesMax &&
-      this.#init.unread.bytes + bytes <= allUnreadBytesMax
-    )
+    const { unreadEventsMax, unreadBytesMax } = PUBSUB_LIMITS
+    // A subscriber that keeps up loses nothing, however full the node is.
+    const isBehind = this.#bytes >= MEMORY_LIMITS.countedBytesMin
+    if (isBehind && callerMemory.isFullWith(bytes)) return false
+    return this.#events + events <= unreadEventsMax && this.#bytes + bytes <= unreadBytesMax
+  }
+
+  #giveWay(): void {
+    this.#take()
+    this.#batches.push([{ type: 'lost', messages: undefined }])
   }
 
   /** Queues a `lost` event. `messages` is the number lost, or undefined if that is unknown (possibly zero). */
@@ -94,14 +98,14 @@ export class Subscription extends EventStream<TopicEvent> implements TopicSubscr
     const batches = this.#batches
     this.#batches = []
     this.#events = 0
+    this.#reads++
     this.#count(-this.#bytes)
     return batches
   }
 
   #count(bytes: number): void {
     this.#bytes += bytes
-    this.#init.unread.bytes += bytes
-    assert(this.#bytes >= 0 && this.#bytes <= this.#init.unread.bytes, 'the total includes this queue')
+    this.#memory.set(this.#bytes)
   }
 
   update(meta: unknown): void {

@@ -65,7 +65,6 @@ export class Topics {
   readonly #neighbours = new Map<string, Neighbour>()
   /** Topics being unsubscribed: they have no local subscriber, but other nodes still send us their messages. */
   readonly #leaving = new Map<string, Promise<void>>()
-  readonly #unread = { bytes: 0 }
   readonly #published: PublishedTopics
   #unsentBytes = 0
   #subscriptions = 0
@@ -186,7 +185,6 @@ export class Topics {
     if (this.#stopped) throw stopped()
     const topic = this.#topicFor(name, { asMember: member !== undefined })
     const subscription: Subscription = new Subscription({
-      unread: this.#unread,
       presence,
       onUpdate: (meta) => this.#update(topic, subscription, meta),
     })

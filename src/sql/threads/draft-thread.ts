@@ -72,7 +72,12 @@ export function draftCalls(binary: SqliteBinary, init: Extract<WorkerInit, { rol
           const known = draft.recorded.length
           const rowsBefore = rows.bytes
           const outcome = draft.run(...args)
-          return { outcome, rowsBytes: rows.bytes - rowsBefore, recorded: draft.recorded.slice(known), heldBytes: draft.heldBytes }
+          return {
+            outcome,
+            rowsBytes: rows.bytes - rowsBefore,
+            recorded: draft.recorded.slice(known),
+            heldBytes: draft.heldBytes,
+          }
         },
       }
     },

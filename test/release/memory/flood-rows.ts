@@ -116,11 +116,12 @@ async function assertWholeValues(operator: NetworkClient) {
 
 /** Small enough for CI. */
 export const QUICK_ROW: Row = {
-  name: 'libsql-quick',
+  name: 'live-quick',
   via: 'gateway',
   kinds: TRUSTED,
-  callers: { fast: 4, slow: 0, stalled: 12 },
-  call: libsql(ORDERS),
+  callers: { fast: 4, slow: 0, stalled: 150 },
+  stays: true,
+  call: (caller) => liveOverHttp(caller, distinct(caller)),
 }
 
 export const ROWS: readonly Row[] = [

@@ -39,7 +39,8 @@ function floodTest(row: Row, kind: Kind, size: keyof typeof SIZES, times: number
         `${cutOff} cut off, ${left} left${error ? `; FAILED: ${error.message.split('\n')[0]}` : ''}\n`,
     )
     if (error) throw error
-    expect(peakBytes).toBeLessThan(limitBytes)
+    // A cgroup would have ended the node. RSS also counts the executable, which the kernel can evict.
+    if (!node.isInCgroup) expect(peakBytes).toBeLessThan(limitBytes)
   })
 }
 

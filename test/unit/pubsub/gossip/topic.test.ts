@@ -18,7 +18,7 @@ const whatArrived = (events: readonly TopicEvent[]) =>
 
 function subscribed(): { readonly topic: Topic; readonly subscription: Subscription } {
   const topic = new Topic('a')
-  const subscription = new Subscription({ unread: { bytes: 0 }, presence: false, onUpdate: () => {} })
+  const subscription = new Subscription({ presence: false, onUpdate: () => {} })
   topic.subscriptions.add(subscription)
   return { topic, subscription }
 }
