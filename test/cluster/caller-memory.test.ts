@@ -202,8 +202,51 @@ describe('a stalled', { tags: 'ci' }, () => {
     const answer = await ask('POST', '/v1/db/query', { body })
     expect([answer.status, answer.json.rows]).toEqual([200, [[500_000]]])
     expect(memory.counts.givenWay).toBe(1)
-    expect(String((await answered)[0])).toMatch(/^HTTP\/1\.1 408 /)
+    expect(String((await answered)[0])).toMatch(/^HTTP\/1\.1 503 /)
   })
+
+  test('libSQL cursor - closes its socket, but not once it is read to the end', async () => {
+    const memory = smallMemory(64 * MIB)
+    const { url } = await startGateway(() => node)
+    const socket = new WebSocket(url.replace('http', 'ws'), ['hrana3'])
+    onTestFinished(() => socket.close())
+    await once(socket, 'open')
+    const send = (message) => {
+      socket.send(JSON.stringify(message))
+      return once(socket, 'message')
+    }
+    const ask = (request) => send({ type: 'request', request_id: 1, request })
+    const open = (cursor_id) =>
+      ask({ type: 'open_cursor', stream_id: 1, cursor_id, batch: { steps: [{ stmt: { sql: ALL } }] } })
+    await send({ type: 'hello', jwt: null })
+    await ask({ type: 'open_stream', stream_id: 1 })
+    await open(1)
+    await ask({ type: 'fetch_cursor', cursor_id: 1, max_count: 2 * ROWS })
+    await expect.poll(() => memory.usedBytes).toBe(0)
+    await open(2)
+    await Promise.all([displace(memory), once(socket, 'close')])
+  })
+})
+
+test('a libSQL pipeline that is refused a statement - does not commit the rest', async () => {
+  const memory = smallMemory(64 * MIB)
+  const { ask } = await startGateway(() => node)
+  // Memory is short for a moment, just after the large result.
+  const { isFullWith } = memory
+  let refusals = 1
+  memory.isFullWith = (more) => (more > 4 * MIB && refusals-- > 0) || isFullWith.call(memory, more)
+  const insert = (v) => `INSERT INTO scratch VALUES ('${v}')`
+  const statements = ['BEGIN', ALL, insert('a'), insert('b'), 'COMMIT']
+  const requests = [...statements.map((sql) => ({ type: 'execute', stmt: { sql } })), { type: 'close' }]
+  const { json } = await ask('POST', '/v2/pipeline', { body: { requests } })
+  expect(json.results.map(({ type }) => type).join(' ')).toBe('ok ok error error error ok')
+  expect((await node.database.query("SELECT * FROM scratch WHERE v IN ('a', 'b')")).rows).toEqual([])
+})
+
+test('a route without credentials - takes no large body', async () => {
+  const { ask } = await startGateway(() => node)
+  const { status } = await ask('POST', '/v1/auth/challenge', { body: { wallet: 'x'.repeat(300_000) } })
+  expect(status).toBe(413)
 })
 
 describe('an interactive transaction', () => {

@@ -7,8 +7,8 @@ import type { ClientLimits } from './limits.ts'
 /** The counters shared between threads. `stopping` is a flag, set to 1 once the main thread rejects new calls. */
 export const COUNTED = ['calls', 'stopping'] as const
 
-/** A request is held as it arrived, decoded, and as a log entry. */
-const COPIES = 3
+/** A request is held as its fragments, as one buffer, decoded, and as a log entry. */
+const COPIES = 4
 /** Less than this may be only pings. */
 const PROGRESS_BYTES = 16 * 1024
 /** A full node still sends responses up to this size. */

@@ -197,6 +197,23 @@ describe('answers that wait for earlier ones', () => {
     await vi.waitFor(() => expect(received).toBeGreaterThan(before))
   })
 
+  test('while the first is not ready - the next does not count as stalled', { tags: 'ci' }, async () => {
+    const memory = ownMemory(1_000_000)
+    const { node, socket, answerFirst } = await serveSlowly({ slow: 9, next: 200_000 })
+    socket.write(SLOW + NEXT)
+    await vi.waitFor(() => expect(node.calls.length).toBe(2))
+    await expect.poll(() => memory.usedBytes).toBeGreaterThan(0)
+    const other = memory.open({ use: 'results' })
+    other.resize(2_000_000)
+    await sleep(1_000) // longer than a full node lets a caller stall
+    other.release()
+    let received = 0
+    socket.on('data', ({ length }) => (received += length)).resume()
+    answerFirst()
+    await vi.waitFor(() => expect(received).toBeGreaterThan(200_000))
+    expect(memory.counts.givenWay).toBe(0)
+  })
+
   // Some versions of Node end writes that wait on a closed connection, others do not.
   test('a caller that disconnects - ends the reads for its answer', async () => {
     const { node, socket } = await serveSlowly({ slow: 0, next: 0 })

@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import tls from 'node:tls'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import type { Logger } from '../../../../src/base/index.ts'
+import { bytesTakenBy } from '../../../../src/base/system/index.ts'
 import type { HttpTlsInit } from '../../../../src/server/http/index.ts'
 import type { RqliteServerInit } from '../../../../src/server/rqlite/index.ts'
 import { recordingLogger } from '../../cli/recording-logger.ts'
@@ -261,4 +262,21 @@ test.each([
   for (const address of addresses) expect([address, await connects(port, address)]).toEqual([address, true])
   await server.stop()
   for (const address of addresses) expect([address, await connects(port, address)]).toEqual([address, false])
+})
+
+test('a reader of one large write - shows progress through TLS', async () => {
+  const server = tls
+    .createServer({ cert: pem('server.pem'), key: pem('server.key.pem') })
+    .listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const client = tls.connect({ host: '127.0.0.1', port: (server.address() as net.AddressInfo).port, ...CA })
+  const [socket] = await once(server, 'secureConnection')
+  onTestFinished(() => {
+    for (const one of [client, socket]) one.destroy()
+    server.close()
+  })
+  socket.end(Buffer.alloc(40e6))
+  const seen = new Set<number>()
+  for await (const _ of client) seen.add(bytesTakenBy(socket))
+  expect(seen.size).toBeGreaterThan(4)
 })
