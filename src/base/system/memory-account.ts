@@ -185,8 +185,8 @@ export class MemoryAccount {
   readonly #watched = new Set<Reservation>()
   /** The first waiter whose holder has a right to more, but for whom there is no room. */
   #blocked: Waiter | undefined
-  /** Work that could not wait, and has found no room. It will probably be retried. */
-  #refused: { readonly bytes: number; leftMs: number } | undefined
+  /** By fair share, the last work that was refused and could not wait. It will probably be retried. */
+  readonly #refused = new Map<string, { readonly lackingBytes: number; leftMs: number }>()
   /** For how long there has been a lack of room, or a queue. */
   #scarceMs = 0
   #snapshotsWanted = 0
@@ -298,8 +298,9 @@ export class MemoryAccount {
     const isNext = !this.#queues.has(queueKey(reservation.holder, bytes)) && this.#passesBlocked(bytes)
     const mayPass = isNext || reservation.hasHadTurn || reservation.isLasting
     const verdict = mayPass ? this.#verdict(reservation, bytes) : undefined
-    if (verdict === 'no room') {
-      this.#refused = { bytes: bytes - reservation.bytes, leftMs: MEMORY_LIMITS.trustedStallMs }
+    if (verdict === 'no room' || verdict === 'unfair') {
+      const lackingBytes = verdict === 'unfair' ? 0 : bytes - reservation.bytes
+      this.#refused.set(reservation.holder.share, { lackingBytes, leftMs: MEMORY_LIMITS.trustedStallMs })
       this.#startTimer()
     }
     return verdict === 'fits'
@@ -313,8 +314,9 @@ export class MemoryAccount {
   }
 
   get #lacksRoom(): boolean {
-    const bytes = this.#blocked?.bytes ?? this.#refused?.bytes
-    return bytes !== undefined && this.usedBytes + bytes > this.limitBytes
+    let bytes = this.#blocked?.bytes ?? 0
+    for (const { lackingBytes } of this.#refused.values()) bytes = Math.max(bytes, lackingBytes)
+    return bytes > 0 && this.usedBytes + bytes > this.limitBytes
   }
 
   #publish(): void {
@@ -382,7 +384,7 @@ export class MemoryAccount {
       queue.delete(waiter)
       this.#queues.delete(key)
       if (queue.size > 0) this.#queues.set(key, queue)
-      this.#refused = undefined // it may have been this waiter
+      this.#refused.delete(reservation.holder.share) // it may have been this waiter
       reservation.hasHadTurn = true
       reservation.resize(bytes)
       waiter.start()
@@ -401,10 +403,12 @@ export class MemoryAccount {
 
   /** Stalls are measured in ticks, so that a busy thread does not take its own delay for a caller's. */
   #tick(): void {
-    if (this.#refused !== undefined) this.#refused.leftMs -= TICK_MS
-    if (this.#refused?.leftMs === 0) this.#refused = undefined
+    for (const [share, refused] of this.#refused) {
+      refused.leftMs -= TICK_MS
+      if (refused.leftMs <= 0) this.#refused.delete(share)
+    }
     this.#dispatch() // other threads may have returned memory
-    const isScarce = this.#queues.size > 0 || this.#refused !== undefined || this.#others?.lacksRoom
+    const isScarce = this.#queues.size + this.#refused.size > 0 || this.#others?.lacksRoom
     this.#scarceMs = isScarce ? this.#scarceMs + TICK_MS : 0
     for (const one of this.#watched) {
       const progress = one.caller?.progress()
@@ -414,18 +418,19 @@ export class MemoryAccount {
     const stalled = [...this.#watched].filter(({ stalledMs }) => stalledMs >= URGENT_STALL_MS)
     const rank = ({ holder }: Reservation): number => Number(holder.caller === undefined)
     const waiting = new Set([...this.#queues.values()].map(([waiter]) => waiter?.reservation.holder.share))
+    for (const share of this.#refused.keys()) waiting.add(share)
     for (const one of stalled.sort((a, b) => rank(a) - rank(b) || b.stalledMs - a.stalledMs)) {
       if (one.stalledMs < this.#allowedStallMs(one, waiting)) continue
       this.counts.givenWay++
       one.caller?.giveWay()
       one.resize(0)
     }
-    if (this.#watched.size + this.#queues.size > 0 || this.#refused !== undefined) return
+    if (this.#watched.size + this.#queues.size + this.#refused.size > 0) return
     clearInterval(this.#timer)
     this.#timer = undefined
   }
 
-  /** `waiting` has the fair shares with a waiter, whom only their own holders keep out while there is room. */
+  /** `waiting` has the fair shares with a waiter or a refusal, whom only their own holders keep out while there is room. */
   #allowedStallMs({ holder, caller }: Reservation, waiting: ReadonlySet<string | undefined>): number {
     const { pinsForMs } = caller ?? {}
     if (this.isFullWith(0) || (pinsForMs !== undefined && this.#snapshotsWanted > 0)) return URGENT_STALL_MS

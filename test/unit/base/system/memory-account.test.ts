@@ -157,6 +157,12 @@ describe('small and large', () => {
     expect([unfair.reservation, mayTake(20, { holder: BANK })]).toEqual([undefined, true])
   })
 
+  test('work that cannot wait makes stalled callers of its own full share give way, and no others', async () => {
+    const [own, other] = [stall(55, SHOP), stall(5, BANK)]
+    for (let i = 0; i < 10 && !mayTake(5, { holder: SHOP }); i++) await pass()
+    expect([own.mock.calls.length, other.mock.calls.length]).toEqual([1, 0])
+  })
+
   test('much smaller work passes a waiter for the whole account', async () => {
     hold(15, { use: 'responses' })
     const whole = ask(100, { holder: EVE })
