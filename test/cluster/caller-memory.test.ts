@@ -133,6 +133,30 @@ describe('reads', () => {
   })
 })
 
+test('row feeds that start together - all get their state', { tags: 'ci' }, async () => {
+  smallMemory(32 * MIB)
+  const counts = Array.from({ length: 12 }, async () => {
+    await using feed = await node.database.changes({ tables: ['notes'] }, { state: true })
+    let count = 0
+    for await (const event of feed) {
+      if (event.type === 'live') return count
+      if (event.type === 'state') count += event.items.length
+    }
+  })
+  expect(await Promise.all(counts)).toEqual(Array(12).fill(ROWS))
+})
+
+test('an aggregate - waits for the memory that it takes inside SQLite', { tags: 'ci' }, async () => {
+  const memory = smallMemory(64 * MIB)
+  const other = occupy(memory)
+  const read = node.database.query(
+    `SELECT length(group_concat(text || text || text, '')) AS n FROM (${HUGE})`,
+  )
+  await expect.poll(() => memory.status.waiting).toBe(1)
+  other.release()
+  expect((await read).rows).toEqual([{ n: 30_000 * ROWS }])
+})
+
 describe('a stalled', { tags: 'ci' }, () => {
   test('HTTP response - is cut off so that the client notices, but a backup is not', async () => {
     const memory = smallMemory(64 * MIB)

@@ -170,8 +170,8 @@ interface Waiter {
   readonly start: () => void
 }
 
-function queueKey({ share, caller }: Holder, bytes: number): string {
-  return `${share} ${caller} ${Math.floor(Math.log2(bytes) / 3)}`
+function queueKey({ use, holder }: Reservation, bytes: number): string {
+  return `${use} ${holder.share} ${holder.caller} ${Math.floor(Math.log2(bytes) / 3)}`
 }
 
 export class MemoryAccount {
@@ -180,7 +180,7 @@ export class MemoryAccount {
   readonly #all = new Tally()
   readonly #reserve = new Tally()
   readonly #uses = new Map<MemoryUse, number>()
-  /** A queue for each caller and order of size. They are served in turn. */
+  /** A queue for each use, caller and order of size. They are served in turn. */
   readonly #queues = new Map<string, Set<Waiter>>()
   readonly #watched = new Set<Reservation>()
   /** The first waiter whose holder has a right to more, but for whom there is no room. */
@@ -228,7 +228,7 @@ export class MemoryAccount {
   async reserve(wanted: number, init: ReservationInit, signal?: AbortSignal): Promise<Reservation> {
     const [reservation, bytes] = [this.open(init), Math.min(wanted, this.limitBytes)]
     if (reservation.tryResize(bytes)) return reservation
-    const key = queueKey(reservation.holder, bytes)
+    const key = queueKey(reservation, bytes)
     const queue = this.#queues.get(key) ?? new Set()
     let waiter: Waiter | undefined
     this.counts.waits++
@@ -295,7 +295,7 @@ export class MemoryAccount {
   /** For `Reservation`. */
   allows(reservation: Reservation, bytes: number): boolean {
     if (this.#fitsInReserve(reservation, bytes)) return true
-    const isNext = !this.#queues.has(queueKey(reservation.holder, bytes)) && this.#passesBlocked(bytes)
+    const isNext = !this.#queues.has(queueKey(reservation, bytes)) && this.#passesBlocked(reservation, bytes)
     const mayPass = isNext || reservation.hasHadTurn || reservation.isLasting
     const verdict = mayPass ? this.#verdict(reservation, bytes) : undefined
     if (verdict === 'no room' || verdict === 'unfair') {
@@ -307,8 +307,11 @@ export class MemoryAccount {
   }
 
   /** Much smaller work may go first, but not for so long that it would keep the waiter out. */
-  #passesBlocked(bytes: number): boolean {
+  #passesBlocked({ use }: Reservation, bytes: number): boolean {
     if (this.#blocked === undefined) return true
+    // A request waits for other requests, which may need this work to end.
+    const hasRequests = this.#uses.has('requests') || (this.#others?.requestBytes ?? 0) > 0
+    if (this.#blocked.reservation.use === 'requests' && use !== 'requests' && hasRequests) return true
     const waitedMs = performance.now() - this.#blocked.sinceMs
     return bytes <= this.#blocked.bytes * PASSING && waitedMs < MEMORY_LIMITS.memoryWaitMs / 2
   }
@@ -377,7 +380,7 @@ export class MemoryAccount {
       const [waiter] = queue as Iterable<Waiter> as [Waiter] // no queue is empty
       const { reservation, bytes } = waiter
       if (!this.#fitsInReserve(reservation, bytes)) {
-        const verdict = this.#passesBlocked(bytes) ? this.#verdict(reservation, bytes) : 'behind'
+        const verdict = this.#passesBlocked(reservation, bytes) ? this.#verdict(reservation, bytes) : 'behind'
         if (verdict === 'no room') this.#blocked ??= waiter
         if (verdict !== 'fits') continue
       }

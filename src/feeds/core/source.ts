@@ -43,6 +43,8 @@ export interface FeedState<Item> {
   readonly index: number
   /** The items, page by page. Can be iterated only once. */
   readonly pages: AsyncIterable<readonly Item[]>
+  /** The memory of the items, if they are all read at once. */
+  readonly heldBytes?: number
   /** Releases the snapshot. Called even if not all pages were read. */
   readonly release?: () => void
 }

@@ -275,15 +275,12 @@ export class Subscriber<Item, Change> extends LocalFeed<Item, Change> {
       this.#reset('history-gone', 'the state was left unread, so it comes again')
     }
     const caller = { progress: () => this.#stateProgress, giveWay, pinsForMs: statePauseMs }
-    const memory = await callerMemory.reserve(
-      stateBytes,
-      { use: 'responses', holder: this.holder, caller },
-      this.ending,
-    )
-    const opened = await state().catch((error: unknown) => {
-      memory.release()
-      throw error
-    })
+    const { holder } = this
+    // Like a request's body, this does not keep out the read that opening the state may need.
+    const turn = await callerMemory.reserve(stateBytes, { use: 'requests', holder }, this.ending)
+    const opened = await state().finally(() => turn.release())
+    const memory = callerMemory.open({ use: 'responses', holder, caller })
+    memory.resize(stateBytes + (opened.heldBytes ?? 0))
     const release = (): void => {
       memory.release()
       opened.release?.()

@@ -269,7 +269,7 @@ export class LiveQuery {
       progress: () => ([...this.#feeds].some(waits) ? undefined : 0),
       giveWay: () => forget(rows),
     }
-    const memory = callerMemory.open({ use: 'responses', holder: this.#init.holder, caller })
+    const memory = callerMemory.open({ use: 'feeds', holder: this.#init.holder, caller })
     this.#earlier.set(rows, memory)
     memory.resize(bytes)
   }

@@ -8,7 +8,7 @@ import {
   type SqlMachine,
   type SqlValue,
 } from '../../sql/index.ts'
-import { quoteIdentifier } from '../../sql/portable/index.ts'
+import { quoteIdentifier, rowsBytes } from '../../sql/portable/index.ts'
 import type { FeedEntry, FeedPage, FeedReadLimits, FeedSource, FeedState } from '../core/source.ts'
 import { type RowSelection, selectedTables } from './row-filter.ts'
 import {
@@ -75,6 +75,8 @@ export class RowSource<Change extends { readonly kind: string } = RowChange> imp
 }
 
 const ROWS_PER_PAGE = 500
+/** What a row takes beyond its values. */
+const ROW_BYTES = 96
 
 /**
  * Reads all rows at one index, for new subscribers. Rejects with `SQL_TOO_LARGE`, or `FEED_FILTER_INVALID` if the
@@ -89,7 +91,12 @@ export async function rowState(schema: SchemaCache, selection: RowSelection): Pr
     const { index, results } = await schema.query([SCHEMA_VERSION, ...selected.map(selectAll)])
     const [now, ...rows] = results
     if (now?.kind !== 'rows' || now.values[0]?.[0] !== version) continue
-    return { index, pages: pagesOf(selected, rows.map(valuesOf), selection.meets) }
+    const tables = rows.map(valuesOf)
+    const heldBytes = tables.reduce(
+      (sum, values) => sum + 2 * rowsBytes(values) + ROW_BYTES * values.length,
+      0,
+    )
+    return { index, heldBytes, pages: pagesOf(selected, tables, selection.meets) }
   }
   throw changingTooQuickly()
 }

@@ -200,14 +200,17 @@ export function eventSchema({ item, change }: Pick<FeedKind, 'item' | 'change'>)
   })
 }
 
-const TEXTS = new WeakMap<FeedEvent<unknown, unknown>, string>()
+/** Long texts are held weakly, because an idle subscriber or a history may keep an event for long. */
+const TEXTS = new WeakMap<FeedEvent<unknown, unknown>, string | WeakRef<{ readonly text: string }>>()
+const KEPT_CHARS_MAX = 16 * 1024
 
 /** The event as JSON. Subscribers of the same data share the event object, so it is serialized once. */
 export function eventText(event: FeedEvent<unknown, unknown>, kind: FeedKind): string {
-  const known = TEXTS.get(event)
+  const kept = TEXTS.get(event)
+  const known = typeof kept === 'object' ? kept.deref()?.text : kept
   if (known !== undefined) return known
   const text = JSON.stringify(describeEvent(event, kind))
-  TEXTS.set(event, text)
+  TEXTS.set(event, text.length > KEPT_CHARS_MAX ? new WeakRef({ text }) : text)
   return text
 }
 

@@ -9,7 +9,7 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import type { Readable } from 'node:stream'
 import { errorMessage, type Logger } from '../../base/index.ts'
-import { callerMemory, type Reservation } from '../../base/system/index.ts'
+import { bytesTakenBy, callerMemory, type Reservation } from '../../base/system/index.ts'
 import { BodyDeadlines, BodyRefused, endsConnection, IncomingBody } from './body.ts'
 import { type Connections, HttpConnection, Served } from './connections.ts'
 import type { RequestCount } from './counts.ts'
@@ -213,7 +213,9 @@ class Exchange extends Served implements HttpRequest {
   get #progress(): number | undefined {
     if (this.#isBackup) return undefined
     if (this.before instanceof Exchange) return this.before.#progress
-    return this.#response.writableLength > 0 ? this.#sentChunks : undefined
+    if (this.#response.writableLength === 0) return undefined
+    // One chunk may be large. The socket of HTTP/2 also carries other responses.
+    return this.#sentChunks + (this.#request instanceof Http2Request ? 0 : bytesTakenBy(this.#request.socket))
   }
 
   #send(given: HttpReply): void {

@@ -1,6 +1,7 @@
 /** A handler's response, independent of the server that sends it. */
 
 import { type Events, timerMs } from '../../base/index.ts'
+import { LARGE_ANSWER_BYTES } from './defaults.ts'
 
 export interface HttpReply {
   readonly status: number
@@ -108,13 +109,21 @@ export async function* eventTexts<Event>(
   events: Events<Event>,
   { write, idle, idleMs }: EventTextsInit<Event>,
 ): AsyncGenerator<Uint8Array> {
+  let reading: Promise<readonly Event[]> | undefined
+  let wasLarge = false
+  // Suspended generators keep their last values. So the events stay in here, and a small chunk follows a large one.
+  const next = async (): Promise<Buffer | undefined> => {
+    if (wasLarge) return Buffer.from(idle)
+    reading ??= events.read()
+    const arrived = await unlessLate(reading, idleMs)
+    if (arrived === undefined) return Buffer.from(idle)
+    reading = undefined
+    return arrived.length === 0 ? undefined : Buffer.from(arrived.map(write).join(''))
+  }
   try {
-    let reading = events.read()
-    for (;;) {
-      const arrived = await unlessLate(reading, idleMs)
-      if (arrived?.length === 0) return
-      yield Buffer.from(arrived === undefined ? idle : arrived.map(write).join(''))
-      if (arrived !== undefined) reading = events.read()
+    for (let chunk = await next(); chunk !== undefined; chunk = await next()) {
+      wasLarge = chunk.length > LARGE_ANSWER_BYTES
+      yield chunk
     }
   } finally {
     await events.close()

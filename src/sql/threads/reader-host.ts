@@ -31,7 +31,7 @@ import {
   type ReadResults,
   type ResultPiece,
 } from './reader-protocol.ts'
-import { RESULT_MEMORY } from './result-memory.ts'
+import { RESULT_MEMORY, SqliteGrowth } from './result-memory.ts'
 
 interface ReadEngineInit {
   /** How long a read may run, in milliseconds. 0: without limit. */
@@ -191,11 +191,14 @@ export class ReadEngine {
     const budgetEnds = began + this.#timeBudgetMs
     const database = this.#database(namespace, options)
     if (checksIntegrity(statements)) database.releaseSession()
+    const memory = new SqliteGrowth(database, options.onGrowth)
     const results = database.reads.read(statements, {
       ...options,
       deadlineMs: Math.min(deadlineMs, budgetEnds),
-      isAbandoned: () => isAbandoned?.() === true || (runMs !== Number.POSITIVE_INFINITY && isLate()),
+      isAbandoned: () =>
+        isAbandoned?.() === true || memory.isTooLarge() || (runMs !== Number.POSITIVE_INFINITY && isLate()),
     })
+    memory.finish()
     database.trim()
     this.#checkPages(namespace, results)
     if (isAbandoned?.() === true) throw readAbandoned() // some statements did not run
@@ -229,12 +232,14 @@ export class ReadEngine {
     }
     const database = this.#database(namespace, options)
     if (checksIntegrity(statements)) database.releaseSession()
+    const memory = new SqliteGrowth(database)
     const results = database.reads.read(statements, {
       ...options,
       handOver,
-      isAbandoned: () => isAbandoned() || isStuck() || isLate(),
+      isAbandoned: () => isAbandoned() || memory.isTooLarge() || isStuck() || isLate(),
       resultBytesMax: Number.POSITIVE_INFINITY,
     })
+    memory.finish()
     database.trim()
     this.#checkPages(namespace, results)
     if (isAbandoned()) throw readAbandoned()

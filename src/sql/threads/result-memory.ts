@@ -1,6 +1,7 @@
 /** This node's memory for result rows, see `RowKeeper`. A full heap would end the process. */
-import type { Holder } from '../../base/index.ts'
+import { DebrosError, type Holder } from '../../base/index.ts'
 import { callerMemory, planMemory, type Reservation } from '../../base/system/index.ts'
+import type { SqliteSession } from '../session/session.ts'
 
 const { callerBytes } = planMemory()
 
@@ -56,5 +57,52 @@ export async function withResultMemory<T>(
       memory?.release()
     }
     memory = await callerMemory.reserve(wanted, init, signal)
+  }
+}
+
+/** What any read may use inside SQLite: its page cache, and a sort before it spills to disk. */
+const USUAL_SQLITE_BYTES = 16 * 1024 * 1024
+
+interface ReadDatabase {
+  readonly session: Pick<SqliteSession, 'initialBytes' | 'memoryBytes'> | undefined
+  dropSession(): void
+}
+
+/** Follows the memory that one read takes inside SQLite, for example for an aggregate of a whole table. */
+export class SqliteGrowth {
+  readonly #database: ReadDatabase
+  readonly #onGrowth: ((bytes: number) => void) | undefined
+  #bytes = 0
+
+  constructor(database: ReadDatabase, onGrowth?: (bytes: number) => void) {
+    this.#database = database
+    this.#onGrowth = onGrowth
+  }
+
+  get #unusualBytes(): number {
+    const { session } = this.#database
+    return session === undefined ? 0 : session.memoryBytes - session.initialBytes - USUAL_SQLITE_BYTES
+  }
+
+  /** Call this often while the read runs. */
+  isTooLarge(): boolean {
+    const more = this.#unusualBytes - this.#bytes
+    if (more > 0) {
+      this.#bytes += more
+      this.#onGrowth?.(more)
+    }
+    return this.#bytes > RESULT_MEMORY.read
+  }
+
+  /** Frees an instance that has grown, since its memory cannot shrink. Throws if the read was ended for its size. */
+  finish(): void {
+    const bytes = this.#unusualBytes
+    if (bytes > 0) this.#database.dropSession()
+    callerMemory.noteReturned(bytes)
+    if (this.#bytes <= RESULT_MEMORY.read) return
+    throw new DebrosError(
+      'SQL_READ_FAILED',
+      'the read needs more memory than this node has for callers; aggregate fewer rows',
+    )
   }
 }

@@ -219,6 +219,36 @@ export const ROWS: readonly Row[] = [
     call: (caller) => liveOverHttp(caller, POSTS.sql),
   },
   {
+    name: 'rows-state',
+    via: 'gateway',
+    kinds: TRUSTED,
+    callers: READERS,
+    call: (caller) => readState(caller, '/v1/db/changes?tables=pages&state=true', PAGES),
+  },
+  {
+    name: 'rows-changes',
+    via: 'library',
+    kinds: TRUSTED,
+    callers: { fast: 60, slow: 0, stalled: 10 },
+    meanwhile: {
+      everyMs: 5_000,
+      run: (operator) => operator.database().query('UPDATE orders SET cents = cents + 1 WHERE id <= 10000'),
+    },
+    async call({ client, n }) {
+      // A filter of its own, so that the events are not shared. The subscription stays open.
+      const feed = await client()
+        .database()
+        .changes({ tables: ['orders'], where: [{ column: 'id', is: '!=', value: n }] })
+      for (;;) {
+        const events = await feed.read()
+        assert(events.length > 0, 'the feed has ended without an error')
+        if (events.some(({ type }) => type === 'reset')) throw new CutOff('the changes were reset')
+        const found = events.find(({ type }) => type === 'changes')
+        if (found) return assert.equal(found.changes.length, 9_999)
+      }
+    },
+  },
+  {
     name: 'watch-http',
     via: 'gateway',
     kinds: TRUSTED,
@@ -287,6 +317,14 @@ export const ROWS: readonly Row[] = [
     callers: SENDERS,
     uploadBytes: UPLOAD_BYTES,
     call: (caller) => upload(caller, '/v1/db/exec', GATEWAY_BODY, /"rows_affected":1/),
+  },
+  {
+    name: 'socket-execute',
+    via: 'gateway',
+    kinds: TRUSTED,
+    callers: { fast: 100, slow: 0, stalled: 0 },
+    call: (caller) =>
+      queryOverSocket(caller, { ...POSTS, sql: `${POSTS.sql} WHERE '${'.'.repeat(9e5)}' <> ''` }),
   },
   {
     name: 'library-execute',

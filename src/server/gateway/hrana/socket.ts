@@ -5,7 +5,9 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
+import { hasDraft } from '../../../api/index.ts'
 import { DebrosError } from '../../../base/index.ts'
+import { callerMemory, MEMORY_LIMITS, type Reservation } from '../../../base/system/index.ts'
 import { invalidRequest } from '../errors.ts'
 import { HRANA_SOCKET_LIMITS as LIMITS } from '../limits.ts'
 import type { OpenedSocket, SocketCall, SocketConnection } from '../sockets/connection.ts'
@@ -24,6 +26,8 @@ const CLOSE_DELAY_MS = 100
 
 /** A cursor's entries are objects, which take several times their text. */
 const CURSOR_COPIES = 3
+/** A request is held as bytes, as text, decoded, and as a log entry. */
+const REQUEST_COPIES = 4
 
 interface QueuedStream {
   readonly stream: Stream
@@ -70,11 +74,14 @@ class HranaSocket {
 
   async #receive(data: Buffer): Promise<void> {
     if (!this.#connection.isOpen) return
-    const message = parseMessage(data)
+    const memory = data.length < MEMORY_LIMITS.countedBytesMin ? undefined : await this.#memoryFor(data)
+    const message = this.#connection.isOpen ? parseMessage(data) : undefined
+    if (message?.type !== 'request' || this.#namespace === undefined) memory?.release()
     if (message?.type === 'hello') return await this.#hello(message.jwt)
     if (message === undefined || this.#namespace === undefined) return this.#connection.close(MALFORMED)
     const pending = this.#pending
     const responding = this.#respond(message.request_id, message.request)
+    if (memory !== undefined) void responding.then(() => memory.release())
     const bytes = data.length + (await this.#texts.pace())
     pending.requests++
     pending.bytes += bytes
@@ -85,11 +92,8 @@ class HranaSocket {
       this.#count()
       pending.onDone()
     })
-    while (pending.requests >= LIMITS.pendingRequestsMax || pending.bytes > LIMITS.pendingBytesMax) {
-      await new Promise<void>((resolve) => {
-        pending.onDone = resolve
-      })
-    }
+    while (pending.requests >= LIMITS.pendingRequestsMax || pending.bytes > LIMITS.pendingBytesMax)
+      await this.#nextResponse()
     await this.#connection.hasRoom()
   }
 
@@ -117,6 +121,26 @@ class HranaSocket {
     } catch (error) {
       this.#send({ type: 'response_error', request_id: id, error: hranaErrorOf(error, this.#call.gateway) })
     }
+  }
+
+  #nextResponse(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#pending.onDone = resolve
+    })
+  }
+
+  /** Later messages wait as well. A transaction may hold the write lease, so it does not. Rejecting closes the socket. */
+  async #memoryFor({ length }: Buffer): Promise<Reservation> {
+    const init = { use: 'requests', holder: this.#connection.holder() } as const
+    const memory = callerMemory.open(init)
+    if (memory.tryResize(REQUEST_COPIES * length)) return memory
+    const isInTransaction = (): boolean =>
+      [...this.#streams.values()].some(({ stream }) => hasDraft(stream.state.transaction))
+    // A pending request may be a BEGIN.
+    while (this.#pending.requests > 0 && !isInTransaction()) await this.#nextResponse()
+    if (!isInTransaction()) return await callerMemory.reserve(REQUEST_COPIES * length, init)
+    memory.resize(REQUEST_COPIES * length)
+    return memory
   }
 
   #send(message: object): void {

@@ -30,6 +30,7 @@ export class SocketConnection {
   #handling: Promise<void> = Promise.resolve()
   #unhandledBytes = 0
 
+  readonly holder: () => Holder | undefined
   readonly #memory: Usage
   #keptBytes = 0
   #isAwaited = false
@@ -37,6 +38,7 @@ export class SocketConnection {
   /** `progress` changes as the client reads. */
   constructor(socket: WebSocket, holder: () => Holder | undefined, progress: () => number) {
     this.#socket = socket
+    this.holder = holder
     const caller = {
       progress: () => (this.#unsentBytes === 0 && this.#isAwaited ? undefined : progress()),
       giveWay: () => this.terminate(),

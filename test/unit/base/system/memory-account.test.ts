@@ -163,6 +163,28 @@ describe('small and large', () => {
     expect([own.mock.calls.length, other.mock.calls.length]).toEqual([1, 0])
   })
 
+  test('requests that each need a result afterwards all finish, whatever their sizes', async () => {
+    const job = fc.record({
+      body: fc.integer({ min: 1, max: 100 }),
+      result: fc.integer({ min: 1, max: 100 }),
+      holder: fc.constantFrom(SHOP, BANK, EVE),
+    })
+    const property = fc.asyncProperty(fc.array(job, { maxLength: 30 }), async (jobs) => {
+      let finished = 0
+      for (const { body, result, holder } of jobs)
+        void account.reserve(body * PERCENT, { use: 'requests', holder }).then(async (request) => {
+          await new Promise((resolve) => setTimeout(resolve, 100))
+          const rows = await account.reserve(result * PERCENT, { use: 'results', holder })
+          await new Promise((resolve) => setTimeout(resolve, 100))
+          for (const one of [rows, request]) one.release()
+          finished++
+        })
+      await pass(10_000)
+      expect(finished).toBe(jobs.length)
+    })
+    await fc.assert(property, { numRuns: runs(30) })
+  })
+
   test('much smaller work passes a waiter for the whole account', async () => {
     hold(15, { use: 'responses' })
     const whole = ask(100, { holder: EVE })
