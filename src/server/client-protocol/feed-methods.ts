@@ -59,22 +59,25 @@ function feedMethod<Item, Change>(
 
 /**
  * Returns an event encoder that caches frames, so that an event object shared by several subscribers is encoded once.
- * Only events for which `isShared` is true are cached.
+ * Only events for which `isShared` is true are cached, and large frames only weakly.
  */
 function sharedEncoder<Event extends object>(
   toWire: (event: Event) => Uint8Array,
   isShared: (event: Event) => boolean = () => true,
 ): (event: Event) => Uint8Array {
-  const frames = new WeakMap<Event, Uint8Array>()
+  const frames = new WeakMap<Event, Uint8Array | WeakRef<Uint8Array>>()
   return (event) => {
-    const known = frames.get(event)
+    const kept = frames.get(event)
+    const known = kept instanceof WeakRef ? kept.deref() : kept
     if (known !== undefined) return known
     const message = toWire(event)
     const frame = Buffer.concat([framePrefix(message.length), message])
-    if (isShared(event)) frames.set(event, frame)
+    if (isShared(event)) frames.set(event, frame.length > LARGE_BYTES ? new WeakRef(frame) : frame)
     return frame
   }
 }
+
+const LARGE_BYTES = 64 * 1024
 
 /** Reads the feed at the client's pace, and sends all pending events as one chunk. */
 async function* framesOf<Event>(
@@ -82,11 +85,20 @@ async function* framesOf<Event>(
   encoded: (event: Event) => Uint8Array | Promise<Uint8Array>,
   pacer?: DeliveryPacer,
 ): AsyncGenerator<Uint8Array> {
+  let wasLarge = false
+  // Suspended generators keep their last values. So the events stay in here, and an empty chunk follows a large one.
+  const next = async (): Promise<Uint8Array | undefined> => {
+    if (wasLarge) return new Uint8Array()
+    const frames: Uint8Array[] = []
+    for (const frame of (await feed.read()).map(encoded))
+      frames.push(frame instanceof Promise ? await frame : frame)
+    return frames.length <= 1 ? frames[0] : Buffer.concat(frames)
+  }
   try {
-    for (let events = await feed.read(); events.length > 0; events = await feed.read()) {
-      const frames: Uint8Array[] = []
-      for (const frame of events.map(encoded)) frames.push(frame instanceof Promise ? await frame : frame)
-      yield frames.length === 1 ? (frames[0] as Uint8Array) : Buffer.concat(frames)
+    for (let chunk = await next(); chunk !== undefined; chunk = await next()) {
+      wasLarge = chunk.length > LARGE_BYTES
+      yield chunk
+      if (chunk.length === 0) continue
       if (pacer !== undefined) await pacer.delivered(feed)
     }
   } finally {

@@ -7,14 +7,10 @@ import { type Holder, hasErrorCode } from '../../../base/index.ts'
 import { bytesTakenBy, callerMemory, Usage } from '../../../base/system/index.ts'
 import type { HttpUpgrade } from '../../http/index.ts'
 import { invalidRequest } from '../errors.ts'
-import {
-  SOCKET_MESSAGE_BYTES,
-  SOCKET_PING_MS,
-  SOCKET_UNACCEPTED_BYTES,
-  SOCKET_UNSENT_BYTES,
-} from '../limits.ts'
+import { SOCKET_MESSAGE_BYTES, SOCKET_PING_MS, SOCKET_UNSENT_BYTES } from '../limits.ts'
 import type { Call, GatewayContext } from '../route.ts'
 import { protocolFor } from './format.ts'
+import { IncomingMessages } from './incoming.ts'
 
 /** Less than this may be only pongs. */
 const PROGRESS_BYTES = 16 * 1024
@@ -28,7 +24,7 @@ export class SocketConnection {
   #isAlive = true
   /** The tail of the promise chain that handles the client's messages in order, one at a time. */
   #handling: Promise<void> = Promise.resolve()
-  #unhandledBytes = 0
+  readonly incoming: IncomingMessages
 
   readonly holder: () => Holder | undefined
   readonly #memory: Usage
@@ -39,6 +35,7 @@ export class SocketConnection {
   constructor(socket: WebSocket, holder: () => Holder | undefined, progress: () => number) {
     this.#socket = socket
     this.holder = holder
+    this.incoming = new IncomingMessages(socket, holder)
     const caller = {
       progress: () => (this.#unsentBytes === 0 && this.#isAwaited ? undefined : progress()),
       giveWay: () => this.terminate(),
@@ -85,15 +82,12 @@ export class SocketConnection {
    */
   onMessage(handle: (data: Buffer, isText: boolean) => Promise<void>): void {
     this.#socket.on('message', (data: Buffer, isBinary) => {
-      this.#unhandledBytes += data.length
-      if (this.#unhandledBytes > SOCKET_UNACCEPTED_BYTES) this.#socket.pause()
+      const { length } = data
+      this.incoming.unhandled(length)
       this.#handling = this.#handling
         .then(() => handle(data, !isBinary))
         .catch(() => this.#socket.terminate())
-        .then(() => {
-          this.#unhandledBytes -= data.length
-          if (this.#unhandledBytes <= SOCKET_UNACCEPTED_BYTES && this.#socket.isPaused) this.#socket.resume()
-        })
+        .then(() => this.incoming.unhandled(-length))
     })
   }
 
@@ -224,6 +218,7 @@ export class Sockets {
       const connection = new SocketConnection(webSocket, holder, () =>
         Math.floor(bytesTakenBy(socket as Socket) / PROGRESS_BYTES),
       )
+      socket.prependListener('data', ({ length }: Buffer) => connection.incoming.received(length))
       this.#connections.add(connection)
       connection.onClose(() => this.#connections.delete(connection))
       this.#timer ??= setInterval(() => this.#probe(), SOCKET_PING_MS).unref()
