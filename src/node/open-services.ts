@@ -80,6 +80,7 @@ import { resolveCacheBytes, type SqlMachine } from '../sql/index.ts'
 import { Erasure } from './erasure.ts'
 import type { ResolvedNodeInit } from './init.ts'
 import type { Cleanup } from './lifecycle.ts'
+import { countLogExcess } from './log-memory.ts'
 import type { Network } from './open-network.ts'
 import type { ClusterPlace, Raft, RaftListeners } from './open-raft.ts'
 import { Outbound } from './outbound.ts'
@@ -132,7 +133,7 @@ export async function openServices(
     ...createPeers(components, init, where),
   }
   Object.assign(components.raft.listeners, parts satisfies Required<RaftListeners>)
-  await startServices(components, parts)
+  await startServices(components, parts, init)
   return parts
 }
 
@@ -578,6 +579,7 @@ function createPeers(
 async function startServices(
   { raft: { stateMachine }, cleanup }: OpenServicesComponents,
   parts: LogParts & Core & Access & Data & ReturnType<typeof createCluster> & ReturnType<typeof createPeers>,
+  init: ResolvedNodeInit,
 ): Promise<void> {
   const { integrity, featureLevel, identity, feeds, reaper, outcomeExpiry, tableHistories, keyFeeds } = parts
   const { archiveCopy, logTime, queuedWrites, maintenance, outbound, database, topics, discovery } = parts
@@ -597,6 +599,10 @@ async function startServices(
     touch: (limits) => parts.system.write([{ sql: 'SELECT 1', named: {} }], limits),
   })
   cleanup.add('disk reserve', () => parts.disk.stop())
+  cleanup.add(
+    'memory of the log',
+    countLogExcess(() => parts.consensus.status.logBytes, init.raft),
+  )
   parts.secretWatch.start()
   cleanup.add('cluster secret', () => parts.secretWatch.stop())
   parts.quotas.start()

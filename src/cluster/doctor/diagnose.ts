@@ -137,6 +137,7 @@ function memory({ id, found: { memoryProblem, memoryHolders = [] } }: Answering)
   if (memoryProblem === undefined) return []
   const holders = memoryHolders.map((entry) => {
     const [name, ...rest] = entry.split(' ') // `Tenants.holderOf` names the shares
+    if (name === '_log') return `writes that wait for a snapshot (${rest.at(-1)} MiB)`
     if (name === '' || name === '_strangers') return `unidentified callers (${rest.at(-1)} MiB)`
     const where = name === WALLETS_SHARE ? 'namespaces claimed by wallets' : `"${name}"`
     return `${rest[0] === 'trusted' ? 'trusted callers' : 'end users'} of ${where} (${rest.at(-1)} MiB)`
