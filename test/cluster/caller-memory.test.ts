@@ -133,6 +133,21 @@ describe('reads', () => {
   })
 })
 
+test("a client's large writes - wait for their turn, instead of being retried at once", {
+  tags: 'ci',
+}, async () => {
+  const memory = smallMemory()
+  const storage = cluster.client({ namespace: 'turns' }).storage()
+  await storage.put('small', 'v')
+  const other = occupy(memory)
+  const puts = ['a', 'b', 'c'].map((key) => storage.put(key, new Uint8Array(500_000)))
+  await expect.poll(() => memory.status.waiting).toBe(3)
+  await storage.put('small', 'w')
+  other.release()
+  await Promise.all(puts)
+  expect((await storage.get('c')).length).toBe(500_000)
+})
+
 test('row feeds that start together - all get their state', { tags: 'ci' }, async () => {
   smallMemory(32 * MIB)
   const counts = Array.from({ length: 12 }, async () => {

@@ -4,7 +4,7 @@ import { mayContinue, type Principal } from '../../api/access/index.ts'
 import type { IdentityService, NodeServices } from '../../api/index.ts'
 import { DebrosError, type Holder, type Logger, toError } from '../../base/index.ts'
 import { ClientWelcome, RPC_STRANGER_FRAME_BYTES_MAX } from '../../wire/index.ts'
-import { Answerer, type CallHandler, type IncomingCall } from '../../wire/rpc/index.ts'
+import { Answerer, type CallHandler, type CallRefusal, type IncomingCall } from '../../wire/rpc/index.ts'
 import { callOf } from './client-call.ts'
 import { CLIENT_METHODS, KV_WAIT } from './client-methods.ts'
 import { FEED_METHODS } from './feed-methods.ts'
@@ -122,11 +122,11 @@ export class ClientSession {
     else if (!this.isBusy && silentMs > idleMs) this.close()
   }
 
-  #admit(call: IncomingCall): CallHandler | DebrosError {
-    const { method: name, sizeBytes } = call
+  #admit(call: IncomingCall): CallHandler | CallRefusal {
+    const { method: name } = call
     if (this.#refusal !== undefined) return this.#refusal
     if (this.#stopping) return STOPPED
-    if (name === GREETING) return this.#admitGreeting(sizeBytes)
+    if (name === GREETING) return this.#admitGreeting(call)
     if (this.#needsRecheck && this.#presented) this.#setPrincipal(this.#authenticate(this.#presented))
     const greeted = this.#principal
     if (greeted === undefined) {
@@ -136,7 +136,7 @@ export class ClientSession {
     const method = CLIENT_METHODS.get(name)
     if (method === undefined) return new DebrosError('RPC_METHOD_UNKNOWN', `there is no method ${name}`)
     return (
-      this.#load.refusal(sizeBytes, this.#isAuthenticated) ??
+      this.#load.refusal(call, this.#isAuthenticated) ??
       (async (request, signal) => {
         const principal = await greeted
         if (principal === LOGGING_IN && LOGIN_METHODS[name] === undefined) {
@@ -161,8 +161,8 @@ export class ClientSession {
     )
   }
 
-  #admitGreeting(sizeBytes: number): CallHandler | DebrosError {
-    const refusal = this.#load.refusal(sizeBytes, this.#isAuthenticated)
+  #admitGreeting(call: IncomingCall): CallHandler | CallRefusal {
+    const refusal = this.#load.refusal(call, this.#isAuthenticated)
     if (refusal !== undefined) return refusal
     this.#callers.refusal = undefined
     this.#presented = undefined

@@ -1,7 +1,20 @@
 /** Counts clients' calls, and the memory that they hold: per connection, and in the node's account. */
-import { type Counters, DebrosError, type Holder } from '../../base/index.ts'
-import { callerMemory, memoryBusy, type SharedCounts, Usage } from '../../base/system/index.ts'
-import { type Answerer, addLoads, type CallLoad, NO_LOAD } from '../../wire/rpc/index.ts'
+import { type Counters, DebrosError, type Holder, timerMs } from '../../base/index.ts'
+import {
+  callerMemory,
+  memoryBusy,
+  type Reservation,
+  type SharedCounts,
+  Usage,
+} from '../../base/system/index.ts'
+import {
+  type Answerer,
+  addLoads,
+  type CallLoad,
+  type CallRefusal,
+  type IncomingCall,
+  NO_LOAD,
+} from '../../wire/rpc/index.ts'
 import type { ClientLimits } from './limits.ts'
 
 /** The counters shared between threads. `stopping` is a flag, set to 1 once the main thread rejects new calls. */
@@ -11,6 +24,9 @@ export const COUNTED = ['calls', 'stopping'] as const
 const COPIES = 4
 /** Less than this may be only pings. */
 const PROGRESS_BYTES = 16 * 1024
+/** How long a request waits for its turn before it may try another node, and how long a turn is kept for its retry. */
+const TURN_WAIT_MS = 10_000
+const TURN_MS = 2_000
 /** A full node still sends responses up to this size. */
 const SMALL_BYTES = 64 * 1024
 
@@ -51,6 +67,9 @@ export class SessionLoad {
   readonly #limits: ClientLimits
   readonly #requests: Usage
   readonly #responses: Usage
+  /** The memory that is kept for retries, and how many calls wait for such a turn. */
+  readonly #turns = new Set<Reservation>()
+  #waiting = 0
   #load = NO_LOAD
 
   constructor(node: NodeLoad, limits: ClientLimits, connection: () => Connection) {
@@ -85,7 +104,10 @@ export class SessionLoad {
    * The error with which to reject a request of this size, or undefined to accept it. `isKnown` means that the client's
    * credential has been verified.
    */
-  refusal(sizeBytes: number, isKnown: boolean): DebrosError | undefined {
+  refusal(
+    { sizeBytes, timeoutMs }: Pick<IncomingCall, 'sizeBytes' | 'timeoutMs'>,
+    isKnown: boolean,
+  ): CallRefusal | undefined {
     const limits = this.#limits
     if (sizeBytes > limits.requestBytesMax) {
       const message = `the request has ${sizeBytes} bytes; the limit is ${limits.requestBytesMax}`
@@ -95,9 +117,40 @@ export class SessionLoad {
     const ownMax = isKnown ? limits.requestsBytesMax : limits.unknownRequestsBytesMax
     if (calls >= limits.callsMax || requestBytes + sizeBytes > ownMax)
       return new DebrosError('RPC_BUSY', 'too many calls in progress', { retryable: true })
-    const fits =
-      sizeBytes < PROGRESS_BYTES || this.#requests.trySet(memoryOfRequests(requestBytes + sizeBytes))
-    return fits ? undefined : memoryBusy()
+    if (sizeBytes < PROGRESS_BYTES || this.#takeTurn(memoryOfRequests(sizeBytes))) return undefined
+    if (this.#requests.trySet(memoryOfRequests(requestBytes + sizeBytes))) return undefined
+    if (!isKnown || this.#waiting >= limits.callsMax) return memoryBusy()
+    return this.#awaitTurn(memoryOfRequests(sizeBytes), Math.min(TURN_WAIT_MS, (timeoutMs || Infinity) / 2))
+  }
+
+  /**
+   * A request cannot wait unread, since other calls share its connection. So it is rejected once there is memory for
+   * its retry. Immediate retries would swamp the node with requests that it has to drop.
+   */
+  async #awaitTurn(bytes: number, waitMs: number): Promise<DebrosError> {
+    const init = { use: 'requests', holder: this.holder } as const
+    this.#waiting++
+    const turn = await callerMemory
+      .reserve(bytes, init, AbortSignal.timeout(timerMs(Math.ceil(waitMs))))
+      .catch(() => {})
+    this.#waiting--
+    if (turn !== undefined) {
+      this.#turns.add(turn)
+      setTimeout(() => this.#endTurn(turn), TURN_MS).unref()
+    }
+    return memoryBusy()
+  }
+
+  #takeTurn(bytes: number): boolean {
+    const turn =
+      this.#turns.size === 0 ? undefined : [...this.#turns].find((one) => one.bytes >= bytes - PROGRESS_BYTES)
+    if (turn !== undefined) this.#endTurn(turn)
+    return turn !== undefined
+  }
+
+  #endTurn(turn: Reservation): void {
+    this.#turns.delete(turn)
+    turn.release()
   }
 
   /** Whether a response of this size fits in the send queue. */

@@ -1,7 +1,6 @@
 /** A handler's response, independent of the server that sends it. */
 
 import { type Events, timerMs } from '../../base/index.ts'
-import { LARGE_ANSWER_BYTES } from './defaults.ts'
 
 export interface HttpReply {
   readonly status: number
@@ -104,6 +103,8 @@ interface EventTextsInit<Event> {
   readonly idleMs: number
 }
 
+const LARGE_CHUNK_BYTES = 64 * 1024
+
 /** Streams events as a response body until the client disconnects, then closes the event source. */
 export async function* eventTexts<Event>(
   events: Events<Event>,
@@ -122,7 +123,7 @@ export async function* eventTexts<Event>(
   }
   try {
     for (let chunk = await next(); chunk !== undefined; chunk = await next()) {
-      wasLarge = chunk.length > LARGE_ANSWER_BYTES
+      wasLarge = chunk.length > LARGE_CHUNK_BYTES
       yield chunk
     }
   } finally {

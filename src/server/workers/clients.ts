@@ -6,7 +6,7 @@
 
 import type { Stream } from '@libp2p/interface'
 import type { Credential } from '../../api/index.ts'
-import { assert, Counters, type DebrosError, errorMessage, type Logger } from '../../base/index.ts'
+import { assert, Counters, errorMessage, type Logger } from '../../base/index.ts'
 import { type RelayEnd, type RelayListener, SharedCounts } from '../../base/system/index.ts'
 import {
   FrameDecoder,
@@ -19,6 +19,7 @@ import {
 import {
   Answerer,
   type CallHandler,
+  type CallRefusal,
   type IncomingCall,
   pauseReading,
   resumeReading,
@@ -174,7 +175,7 @@ class WorkerSession {
     })
   }
 
-  #admit(call: IncomingCall): CallHandler | DebrosError {
+  #admit(call: IncomingCall): CallHandler | CallRefusal {
     const [own, credential, method] = [this.#own, this.#credential, DATA_METHODS[call.method]]
     assert(own !== undefined && credential !== undefined && method !== undefined, 'other calls are passed on')
     const { parts, load, isListed } = own
@@ -182,7 +183,7 @@ class WorkerSession {
     const { identity } = parts.services
     this.#hasCalled = true
     return (
-      load.refusal(call.sizeBytes, true) ??
+      load.refusal(call, true) ??
       (async (request, signal) => {
         const principal = await identity.authenticate(presented, this.#components.host)
         load.holder = identity.holderOf(principal)

@@ -53,10 +53,13 @@ export type CallHandler = (
   signal: AbortSignal,
 ) => Promise<Uint8Array | AsyncIterable<Uint8Array>>
 
+/** A promise delays the rejection, and with it the caller's retry. The request is dropped meanwhile. */
+export type CallRefusal = DebrosError | Promise<DebrosError>
+
 interface AnswererInit {
   readonly frameBytesMax: number
   /** Returns the handler of a call, or the reason why it is rejected. */
-  readonly admit: (call: IncomingCall) => CallHandler | DebrosError
+  readonly admit: (call: IncomingCall) => CallHandler | CallRefusal
   /** Reports how the load changes when a call begins, is answered or ends. */
   readonly onLoad: (change: CallLoad) => void
   /** Whether there is room to queue a response of this size. */
@@ -244,6 +247,10 @@ export class Answerer {
     const handler = this.#init.admit(incoming)
     if (handler instanceof DebrosError) {
       this.#sendError(id, handler)
+      return
+    }
+    if (handler instanceof Promise) {
+      void handler.then((error) => this.#sendError(id, error))
       return
     }
     const requestBytes = incoming.sizeBytes

@@ -3,6 +3,7 @@ export {
   addLoads,
   type CallHandler,
   type CallLoad,
+  type CallRefusal,
   type IncomingCall,
   NO_LOAD,
 } from './answerer.ts'
