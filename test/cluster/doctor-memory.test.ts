@@ -3,6 +3,7 @@ import { callerMemory } from '../../src/base/system/index.ts'
 import { newClient } from '../../src/client/index.ts'
 import { diagnose } from '../../src/cluster/doctor/index.ts'
 import { createNode, MemoryDataDir } from '../../src/index.ts'
+import { ownMemory } from '../caller-memory.ts'
 
 const MIB = 2 ** 20
 
@@ -16,11 +17,7 @@ test('doctor - names who holds the memory for callers, and to a key only its own
     diagnose(checkups).flatMap((one) => (one.kind === 'memory' ? one.problem : []))
   expect(problems(await node.cluster.checkups())).toEqual([])
 
-  const { limitBytes } = callerMemory
-  callerMemory.limitBytes = 100 * MIB
-  onTestFinished(() => {
-    callerMemory.limitBytes = limitBytes
-  })
+  ownMemory(100 * MIB)
   const hold = (share, use, mib) => {
     const held = callerMemory.open({ use, holder: { share } })
     held.resize(mib * MIB)
