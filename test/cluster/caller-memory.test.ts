@@ -161,6 +161,26 @@ test('row feeds that start together - all get their state', { tags: 'ci' }, asyn
   expect(await Promise.all(counts)).toEqual(Array(12).fill(ROWS))
 })
 
+test('a subscriber that waits for memory - gets each change once, in order', async () => {
+  const memory = smallMemory()
+  const options = { namespace: 'waiting' }
+  await using feed = await node.storage.watch(bytes('k'), options)
+  expect(await feed.read()).toMatchObject([{ type: 'live' }])
+  const other = occupy(memory)
+  const keys = ['k1', 'k2', 'k3']
+  const seen = (async () => {
+    const found: string[] = []
+    while (found.length < keys.length)
+      for (const event of await feed.read())
+        found.push(...(event.changes ?? []).map(({ key }) => `${Buffer.from(key)}`))
+    return found
+  })()
+  for (const key of keys) await node.storage.put(bytes(key), new Uint8Array(400_000), options)
+  await expect.poll(() => memory.status.waiting).toBe(1)
+  other.release()
+  expect(await seen).toEqual(keys)
+})
+
 test('an aggregate - waits for the memory that it takes inside SQLite', { tags: 'ci' }, async () => {
   const memory = smallMemory(64 * MIB)
   const other = occupy(memory)

@@ -44,14 +44,28 @@ export abstract class LocalStream<Event> extends EventStream<Event> {
     return this.#ending.signal
   }
 
+  /** Undoes the last `next`, if its events can be read again. They then take no memory while the stream waits. */
+  protected putBack(): boolean {
+    return false
+  }
+
   /** Subscribers share their events, but each has them encoded. The server counts that, once it has done it. */
-  async #makeRoom(): Promise<void> {
-    const room = await callerMemory.reserve(
-      COPIES * this.nextBytes,
-      { use: 'responses', holder: this.holder },
-      this.ending,
-    )
-    setImmediate(() => room.release())
+  async #nextWithRoom(): Promise<readonly Event[]> {
+    let events = await this.next()
+    const bytes = Math.min(COPIES * this.nextBytes, callerMemory.limitBytes)
+    this.nextBytes = 0
+    if (bytes <= COPIES * LARGE_BYTES || events.length === 0) return events
+    const init = { use: 'responses', holder: this.holder } as const
+    let room = callerMemory.open(init)
+    try {
+      if (room.tryResize(bytes)) return events
+      if (this.putBack()) events = []
+      room = await callerMemory.reserve(bytes, init, this.ending)
+      return events.length > 0 ? events : await this.next()
+    } finally {
+      this.nextBytes = 0
+      setImmediate(() => room.release())
+    }
   }
 
   async read(): Promise<readonly Event[]> {
@@ -62,9 +76,7 @@ export abstract class LocalStream<Event> extends EventStream<Event> {
       while (this.#end === undefined) {
         let events: readonly Event[]
         try {
-          events = await this.next()
-          if (this.nextBytes > LARGE_BYTES && events.length > 0) await this.#makeRoom()
-          this.nextBytes = 0
+          events = await this.#nextWithRoom()
         } finally {
           const waiting = this.hasEnded ? undefined : this.reauthorize?.()
           if (waiting !== undefined) await waiting

@@ -87,6 +87,8 @@ export class Subscriber<Item, Change> extends LocalFeed<Item, Change> {
   /** The number of the state's pages that the consumer has taken. Undefined while it waits for one. */
   #stateProgress: number | undefined
   #wake: ((events: readonly FeedEvent<Item, Change>[]) => void) | undefined
+  /** The position before the last changes were taken. Undefined after a reset. */
+  #before: { readonly index: number; readonly liveAt: number | undefined } | undefined
   /** Resets to report before anything else. */
   #first: FeedEvent<Item, Change>[] = []
 
@@ -122,6 +124,13 @@ export class Subscriber<Item, Change> extends LocalFeed<Item, Change> {
     this.#wake = resolve
     this.#history.wait(this as Subscriber<unknown, Change>, this.#index)
     return await promise
+  }
+
+  protected override putBack(): boolean {
+    if (this.#before === undefined) return false
+    this.#index = this.#before.index
+    this.#liveAt = this.#before.liveAt
+    return true
   }
 
   get interests(): readonly Interest<Change>[] | undefined {
@@ -209,6 +218,7 @@ export class Subscriber<Item, Change> extends LocalFeed<Item, Change> {
     }
     const events: FeedEvent<Item, Change>[] = []
     let sizeBytes = 0
+    this.#before = { index: this.#index, liveAt: this.#liveAt }
     for (const entry of entries) {
       if (this.#liveAt !== undefined && entry.index > this.#liveAt) {
         this.#index = Math.max(this.#index, this.#liveAt)
@@ -240,6 +250,7 @@ export class Subscriber<Item, Change> extends LocalFeed<Item, Change> {
 
   /** Restarts the subscription at the applied index. If it includes an initial state, the whole state is sent again. */
   #reset(reason: ResetReason, message: string): void {
+    this.#before = undefined
     this.#index = this.#history.applied
     this.#needsState = this.#init.state !== undefined
     const cursor = this.#cursorAt(this.#index, this.#needsState)

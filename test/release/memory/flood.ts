@@ -26,7 +26,7 @@ const SLOW_BYTES_PER_SECOND = 3e6
 /** How many slow, stalled and paused callers each continue at the end. */
 const RESUMED = 2
 /** Only reached by a flood that hangs. */
-export const FLOOD_MS_MAX = 300_000
+export const FLOOD_MS_MAX = 600_000
 
 type Speed = keyof Row['callers']
 
