@@ -19,6 +19,8 @@ const BLOCK_BYTES = 16 * 1024
 const COPIES = 4
 /** While its memory is needed, a body has to arrive within this many of the stalls that are allowed. */
 const STEPS_MAX = 32
+/** What a waiting request holds, because Node reads ahead. This limits the queue. */
+const WAITING_BYTES = 192 * 1024
 const NOTHING = Buffer.alloc(0)
 
 export const TOO_MUCH_DATA = 'too much request data in flight, try again later'
@@ -171,6 +173,8 @@ export class IncomingBody implements RequestBody {
   }
 
   async #waitForMemory(bytes: number): Promise<void> {
+    if (callerMemory.status.waiting * WAITING_BYTES > callerMemory.limitBytes)
+      throw new BodyRefused(503, TOO_MUCH_DATA)
     this.#memory?.release()
     this.#memory = await callerMemory.reserve(bytes, this.#memoryInit, this.#owner.signal).catch(() => {
       throw new BodyRefused(503, TOO_MUCH_DATA)
