@@ -3,7 +3,7 @@
  * slow.
  */
 
-import { type Checkup, WALLETS_SHARE } from '../../api/index.ts'
+import type { Checkup } from '../../api/index.ts'
 import { formatDuration, parseHostPort } from '../../base/index.ts'
 import { unenforcedKeysWarning } from '../../sql/portable/index.ts'
 import { countsAsFull } from '../disk/fullness.ts'
@@ -139,7 +139,7 @@ function memory({ id, found: { memoryProblem, memoryHolders = [] } }: Answering)
     const [name, ...rest] = entry.split(' ') // `Tenants.holderOf` names the shares
     if (name === '_log') return `writes that wait for a snapshot (${rest.at(-1)} MiB)`
     if (name === '' || name === '_strangers') return `unidentified callers (${rest.at(-1)} MiB)`
-    const where = name === WALLETS_SHARE ? 'namespaces claimed by wallets' : `"${name}"`
+    const where = name === '_wallets' ? 'namespaces claimed by wallets' : `"${name}"`
     return `${rest[0] === 'trusted' ? 'trusted callers' : 'end users'} of ${where} (${rest.at(-1)} MiB)`
   })
   const problem = `${id} is short of memory: ${memoryProblem}${holders.length > 0 ? `. Largest holders: ${holders.join(', ')}` : ''}`
