@@ -19,7 +19,7 @@ const methods = CLIENT_METHODS as Map<string, unknown>
 
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval', 'performance'] })
-  ownMemory(MEMORY_BYTES)
+  ownMemory(MEMORY_BYTES, { isPatient: true })
 })
 afterEach(() => vi.useRealTimers())
 

@@ -3,6 +3,7 @@ import net from 'node:net'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { callerMemory } from '../../../../src/base/system/index.ts'
 import { readBuildInfo } from '../../../../src/cli/build-info.ts'
+import { ownMemory } from '../../../caller-memory.ts'
 import { serve } from './serve.ts'
 
 test('/metrics - the numbers of a node, in the format of Prometheus', async () => {
@@ -45,8 +46,10 @@ test('/metrics - a node whose data differs from the others has a number to alert
 })
 
 test('/metrics - the memory for callers: its size, its use, and who waits', async () => {
+  const memory = ownMemory(1_000_000)
   const { ask } = await serve()
   const { limitBytes, counts } = callerMemory
+  Object.assign(memory, { counts }) // the server reports the process's counters
   const waits = counts.waits
   const held = await callerMemory.reserve(limitBytes, { use: 'results' })
   const waiting = callerMemory.reserve(limitBytes, { use: 'results' })
@@ -62,8 +65,8 @@ test('/metrics - the memory for callers: its size, its use, and who waits', asyn
     'held_bytes{use="feeds"} 0',
     'waiting 1',
     `waits_total ${waits + 1}`,
-    'rejections_total 0',
-    'given_way_total 0',
+    `rejections_total ${counts.rejections}`,
+    `given_way_total ${counts.givenWay}`,
   ])
     expect(lines).toContain(`debros_caller_memory_${line}`)
 })
