@@ -82,6 +82,8 @@ export interface ArchiveCopyStatus {
   readonly problem: string | undefined
   /** The credentials cannot delete objects, so expiry depends on the bucket's lifecycle rule. */
   readonly cannotDelete?: boolean
+  /** The timelines with writes that the cluster has lost. They are kept until the operator gives them up. */
+  readonly stranded?: readonly number[]
 }
 
 /** The data needed to reach a restore point: a base snapshot and the log after it. */

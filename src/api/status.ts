@@ -293,6 +293,7 @@ export interface ArchiveState {
   readonly copyBehindMs?: number | undefined
   readonly copyProblem?: string | undefined
   readonly copyCannotDelete?: boolean | undefined
+  readonly copyStranded: readonly number[]
 }
 
 export interface RunningStatement {

@@ -78,11 +78,7 @@ export const CHECKPOINTS: readonly Bug[] = [
       {
         what: 'a deposed leader that lags makes its older state the newest of the off-site archive',
         edits: [
-          edit(
-            'src/backup/pitr/off-site-writer.ts',
-            'await confirmLead(this.#lifetime.signal)',
-            'void confirmLead',
-          ),
+          edit('src/backup/pitr/off-site-writer.ts', 'await confirmLead(this.#lifetime.signal)', 'Infinity'),
         ],
         caughtBy: [OFF_SITE],
       },

@@ -110,6 +110,7 @@ class Cluster {
       await timers.wait()
       if (node !== this.leader) throw new Error('this node does not lead')
       catchUp()
+      return node.applied
     }
     const roles = { isLeader: () => node.believesToLead, confirmLead }
     const components = { ...common, ...roles, archive, store: this.bucket, lock: () => ({ passphrase: '' }) }

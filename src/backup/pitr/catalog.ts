@@ -56,6 +56,8 @@ export interface Timeline {
   /** When the timeline began, and when it was superseded. */
   readonly sinceMs: number
   readonly untilMs?: number | undefined
+  /** See `stranded.ts`. */
+  readonly isStranded?: boolean | undefined
   /** Identifies the encryption key of the timeline's files. Absent if written by a version that predates timelines. */
   readonly keyId?: string | undefined
   /**

@@ -17,6 +17,7 @@ import { ArchiveStore, type OpenFiles } from './archive-store.ts'
 import { baseSnapshotFor, baseSnapshotsOf, lastIndexIn, spansOf } from './base-snapshots.ts'
 import { Catalog, type OffSiteFile, type OffSiteLog, objectsOf, type Timeline } from './catalog.ts'
 import { archiveAbout, damaged } from './frames.ts'
+import { consentFor } from './stranded.ts'
 
 /**
  * The maximum number of download attempts. Retries are needed because a running cluster may merge files during the
@@ -103,8 +104,12 @@ export class OffSiteArchive {
   }
 
   /** The timelines, newest last, each with its ranges of restore points (`spans`). */
-  get timelines(): readonly (Pick<Timeline, 'id' | 'cluster'> & Pick<ArchiveStatus, 'spans'>)[] {
-    return this.#catalog.timelines.map((one) => ({ id: one.id, cluster: one.cluster, spans: spansOf(one) }))
+  get timelines(): readonly (Pick<Timeline, 'id' | 'cluster' | 'isStranded'> &
+    Pick<ArchiveStatus, 'spans'>)[] {
+    return this.#catalog.timelines.map((one) => {
+      const { id, cluster, isStranded } = one
+      return { id, cluster, isStranded, spans: spansOf(one) }
+    })
   }
 
   /**
@@ -202,6 +207,14 @@ export class OffSiteArchive {
       this.#chosen = timeline.id
       return openFiles
     })
+  }
+
+  /** Lets the leader expire a stranded timeline. */
+  async giveUp(id: number): Promise<void> {
+    const timeline = this.#catalog.timelines.find((one) => one.id === id && one.isStranded)
+    if (timeline === undefined)
+      throw missing(`the archive at ${this.#store.url} has no stranded timeline ${id}; see --list-timelines`)
+    await this.#store.write(consentFor(timeline), [Buffer.from(new Date().toISOString())], this.#init.signal)
   }
 
   [Symbol.dispose](): void {

@@ -42,6 +42,7 @@ import {
   serializeFrame,
 } from './frames.ts'
 import { entriesBetween, markAfter, sharedMark, survey } from './history-mark.ts'
+import { consentFor, givenUp, hasLostEntries } from './stranded.ts'
 
 const POLL_MS = 3_000
 /** How long shutdown waits for the final upload. */
@@ -82,8 +83,8 @@ export interface OffSiteWriterComponents {
   readonly archive: Source | ArchiveAbout['cluster']
   readonly store: ObjectStore
   readonly isLeader: () => boolean
-  /** Resolves once this node has applied everything that the cluster has committed. */
-  readonly confirmLead: (signal: AbortSignal) => Promise<unknown>
+  /** Resolves with the commit index, once this node has applied it. */
+  readonly confirmLead: (signal: AbortSignal) => Promise<number>
   /** False below the served feature levels, where a member may be too old to read this catalog. @default true */
   readonly isServed?: () => boolean
   /** The log entry that last raised the feature level, which a base snapshot must follow. @default none */
@@ -126,6 +127,8 @@ interface Work {
   growing?: string
   /** The timeline needs a base snapshot at this index or later. */
   wantedBase: number | undefined
+  /** The id of a timeline that the next catalog write marks as stranded. */
+  strands?: number | undefined
 }
 
 interface BaseUpload {
@@ -212,11 +215,15 @@ export class OffSiteWriter {
       'two clusters with the same id write there, each to its own timeline: stop the one that is a copy'
     const tryingMs = this.#now() - (this.#tryingSinceMs ?? this.#now())
     const lateMs = tryingMs >= LATE_MS ? tryingMs : undefined
+    const stranded = this.#catalog.timelines
+      .filter((one) => this.#isOurs(one) && (one.isStranded || one.id === this.#work?.strands))
+      .map(({ id }) => id)
     return {
       destination: this.#components.store.url,
       behindMs: this.#upToDateMs === undefined ? lateMs : Math.max(0, this.#now() - this.#upToDateMs),
       problem: this.#problem ?? (this.#now() < this.#rivalUntilMs ? rival : undefined),
       ...(this.#mayDelete === false && { cannotDelete: true }),
+      ...(stranded.length > 0 && { stranded }),
     }
   }
 
@@ -326,6 +333,7 @@ export class OffSiteWriter {
       return true
     }
     const isRoutine = !this.#stopping.signal.aborted
+    if (isRoutine) await this.#releaseGivenUp()
     if (isRoutine) await this.#expire()
     if (isRoutine || lastIndexIn(work.timeline) === 0) await this.#addBase(work)
     let state = await this.#addLog(work)
@@ -408,19 +416,28 @@ export class OffSiteWriter {
       // encryption keys.
       const wantedBase =
         mark === timeline.mark && timeline.keyId === keyId ? undefined : lastIndexIn(timeline)
-      return mark && { archive, resets, timeline: { ...timeline, mark, untilMs: undefined }, wantedBase }
+      const resumed = { ...timeline, mark, untilMs: undefined, isStranded: undefined }
+      return mark && { archive, resets, timeline: resumed, wantedBase }
     }
     const usual = newest && (await continued(newest))
     if (usual !== undefined) return usual
+    let strands: number | undefined
     if (timelines.some((timeline) => timeline.cluster === cluster)) {
       // Only a caught-up leader may continue, or a lagging node could publish its stale state as the newest timeline.
       if (!isLeader()) return undefined
-      await confirmLead(this.#lifetime.signal)
+      const commitIndex = await confirmLead(this.#lifetime.signal)
+      if (newest?.cluster === cluster && (await hasLostEntries(archive, newest, commitIndex))) {
+        strands = newest.id
+        logger.error(
+          { timeline: strands },
+          'the off-site archive has writes that this cluster has lost; see "debros doctor"',
+        )
+      }
       for (const timeline of timelines.toReversed()) {
         const work = await continued(timeline)
         if (work === undefined) continue
         if (newest && timeline !== newest && fits(newest)) this.#rivalUntilMs = this.#now() + RIVAL_MS
-        return work
+        return { ...work, strands }
       }
     }
     const id = Math.max(0, ...timelines.map(({ id }) => id)) + 1
@@ -432,7 +449,7 @@ export class OffSiteWriter {
     )
     // Require a base snapshot at the end of the log. With an older snapshot, a restore would lose writes that the
     // previous timeline already contains.
-    return { archive, resets, timeline, wantedBase: (await archive.contents()).lastIndex }
+    return { archive, resets, timeline, strands, wantedBase: (await archive.contents()).lastIndex }
   }
 
   /**
@@ -647,15 +664,32 @@ export class OffSiteWriter {
     const timeline = { ...work.timeline, ...change }
     const others = this.#catalog.timelines.filter(({ id }) => id !== timeline.id)
     await this.#write([
-      ...others.map((other) => ({ ...other, untilMs: other.untilMs ?? this.#now() })),
+      ...others.map((other) => ({
+        ...other,
+        untilMs: other.untilMs ?? this.#now(),
+        isStranded: other.id === work.strands || other.isStranded,
+      })),
       timeline,
     ])
     work.timeline = timeline
+    work.strands = undefined
     this.#hold(lastIndexIn(timeline))
   }
 
   async #write(timelines: readonly Timeline[]): Promise<void> {
     await this.#catalog.write(timelines, this.#lifetime.signal)
+  }
+
+  /** A timeline that the operator has given up expires as if it had been abandoned just now. */
+  async #releaseGivenUp(): Promise<void> {
+    const { store } = this.#components
+    const { signal } = this.#lifetime
+    const { timelines } = this.#catalog
+    const released = await givenUp(store, timelines, signal)
+    if (released.length === 0) return
+    const change = { isStranded: undefined, untilMs: this.#now() }
+    await this.#write(timelines.map((one) => (released.includes(one) ? { ...one, ...change } : one)))
+    for (const one of released) await store.remove(consentFor(one), signal)
   }
 
   /**
@@ -682,8 +716,8 @@ export class OffSiteWriter {
     const { timelines } = this.#catalog
     const kept = timelines.flatMap((timeline) => {
       if (!this.#isOurs(timeline)) return timeline
-      const hasExpired =
-        timeline.id !== work?.timeline.id && (erased?.isReady || (timeline.untilMs ?? Infinity) < sinceMs)
+      const isOld = !timeline.isStranded && (timeline.untilMs ?? Infinity) < sinceMs
+      const hasExpired = timeline.id !== work?.timeline.id && (erased?.isReady || isOld)
       return keepMs === 0 || hasExpired ? [] : pruned(timeline)
     })
     if (filesOf(kept).length < filesOf(timelines).length) {

@@ -5,7 +5,7 @@
 
 import type { FoundMoment } from '../../api/index.ts'
 import { type ArchiveEnd, checkNotFuture, NEWEST_MS } from '../../backup/format/index.ts'
-import type { Replay, TableWatch } from '../../backup/index.ts'
+import type { OffSiteArchive, Replay, TableWatch } from '../../backup/index.ts'
 import { DebrosError, hasErrorCode, silentLogger } from '../../base/index.ts'
 import type { SkippedPosition } from '../../cluster/index.ts'
 import { currentTunnel } from '../connect/tunnel.ts'
@@ -87,26 +87,36 @@ export async function withOfflineArchive<T>(
   })
 }
 
-/** Reads only the catalog, so no decryption key is needed. */
-export async function readArchiveEnd(from: string, io: Io): Promise<ArchiveEnd> {
+/** Reads only the catalog of an off-site archive, so no decryption key or node is needed. */
+async function openCatalog(from: string, io: Io, directory = ''): Promise<OffSiteArchive> {
   const { openOffSiteArchive } = await import('../../backup/index.ts')
   const { signal } = new AbortController()
-  using archive = await openOffSiteArchive(from, io.env, { directory: '', key: undefined, signal })
+  return await openOffSiteArchive(from, io.env, { directory, key: undefined, signal })
+}
+
+export async function readArchiveEnd(from: string, io: Io): Promise<ArchiveEnd> {
+  using archive = await openCatalog(from, io)
   return archive.end
 }
 
-/** Lists the timelines of an off-site archive. Only the catalog is read, so no decryption key or node is needed. */
 export async function listTimelines(from: string, io: Io): Promise<void> {
-  const { openOffSiteArchive } = await import('../../backup/index.ts')
-  const { signal } = new AbortController()
-  using archive = await openOffSiteArchive(from, io.env, { directory: '', key: undefined, signal })
-  for (const { id, cluster, spans } of archive.timelines) {
-    io.out(`Timeline ${id} of cluster ${cluster} (${id === archive.timeline ? 'newest' : 'abandoned'})`)
+  using archive = await openCatalog(from, io)
+  for (const { id, cluster, spans, isStranded } of archive.timelines) {
+    const state = id === archive.timeline ? 'newest' : isStranded ? 'stranded' : 'abandoned'
+    io.out(`Timeline ${id} of cluster ${cluster} (${state})`)
     for (const { from, to } of spans)
       io.out(
         `  ${formatLocalTime(from.timeMs)} to ${formatLocalTime(to.timeMs)}, log entries ${from.index} to ${to.index}`,
       )
   }
+}
+
+export async function giveUpTimeline(from: string, id: number, io: Io): Promise<void> {
+  await withTemporaryDirectory(async (directory) => {
+    using archive = await openCatalog(from, io, directory)
+    await archive.giveUp(id)
+  })
+  io.out(`Gave up timeline ${id}. The leader deletes it after database.archive_keep.`)
 }
 
 async function* buffersOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {

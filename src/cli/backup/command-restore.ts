@@ -68,6 +68,7 @@ interface RestoreOptions extends ApiOptions, PitrOptions, Pick<BackupCall, 'skip
   readonly access?: 'import' | 'keep'
   readonly keyFile?: string
   readonly listTimelines?: boolean
+  readonly giveUp?: number
 }
 
 export function addRestoreCommand({ program, io, finish }: CommandContext): void {
@@ -90,6 +91,11 @@ export function addRestoreCommand({ program, io, finish }: CommandContext): void
     )
     .option('--timeline <id>', 'with --from: the timeline of the off-site archive to use', parseTimeline)
     .option('--list-timelines', 'with --from: list timelines and their restore points without restoring')
+    .addOption(
+      new Option('--give-up <id>', 'with --from: let this stranded timeline expire, and restore nothing')
+        .argParser(parseTimeline)
+        .conflicts(['timeline', 'listTimelines', 'at', 'before', 'as', 'replace']),
+    )
     .option('--as <name>', 'with --at or --before: restore into this namespace and keep the original')
     .option('--yes', 'with --at or --before: replace data without confirmation')
     .option('--replace', 'overwrite existing data')
@@ -115,10 +121,12 @@ export function addRestoreCommand({ program, io, finish }: CommandContext): void
     if (!isRestorePoint && as !== undefined) command.error('error: --as needs --at, --before or --from')
     if (!isRestorePoint && options.skipEntry !== undefined)
       command.error('error: --skip-entry needs --at, --before or --from')
-    if (from === undefined && (options.timeline ?? options.listTimelines) !== undefined)
-      command.error('error: --timeline and --list-timelines need --from')
+    if (from === undefined && (options.timeline ?? options.listTimelines ?? options.giveUp) !== undefined)
+      command.error('error: --timeline, --list-timelines and --give-up need --from')
     if (from !== undefined && options.listTimelines)
       return await (await import('./archive-source.ts')).listTimelines(from, io)
+    if (from !== undefined && options.giveUp !== undefined)
+      return await (await import('./archive-source.ts')).giveUpTimeline(from, options.giveUp, io)
     for (const name of [options.namespace, as]) if (name !== undefined) checkNamespace(name)
     /** The options for restoring one namespace, rather than all that a backup has. */
     const forOne = (replaces: boolean | undefined): RestoreOptions => ({

@@ -87,7 +87,10 @@ function addUpCommand(parent: Command, context: CommandContext): void {
     .option('--stop-backups', 'stop the backups, because the file has none')
     .option('--move-backups', 'back up to the destination that the file now names')
     .option('--shorten-retention', 'keep backups for less time, as the file now says')
-    .option('--ignore-archive', "start stopped nodes although the bucket's data is newer")
+    .option(
+      '--ignore-archive',
+      "give up the writes that only the bucket has, and continue from the machines' data",
+    )
     .option('--remove <name>', 'remove this member; can be repeated', repeated)
     .option('--keep-data', 'with --restore: the data is already back, so only finish the other steps')
     .option('--take-over', "after --restore: write to the old cluster's backup destination")

@@ -2,6 +2,8 @@
  * What the planner compares before it acts. No plan or advice may lose a write that a reachable copy has, or remove an app
  * or a backup, unless a flag asks for exactly that. Pure, like the planner.
  */
+
+import { CLUSTER_SECRET_FILE_NAME } from '../../api/access/index.ts'
 import { type ArchiveEnd, archiveIsNewer } from '../../backup/format/index.ts'
 import { parseAppSite, settingAt } from '../../node/config/index.ts'
 import { formatLocalTime } from '../backup/restore-point.ts'
@@ -168,6 +170,18 @@ export function restoreAdvice(
     `To bring back the bucket's data, and move that of the machines aside${first}:`,
     '  debros cluster up --restore',
   ]
+}
+
+/** For a cluster that already runs on older data. Both sides may have writes by now, so nothing is chosen for the user. */
+export function strandedAdvice(timeline: number): string {
+  const restore = `debros cluster exec -- restore --from ${BACKUP_FILE} --key-file ${DATA}/${CLUSTER_SECRET_FILE_NAME} --timeline ${timeline}`
+  return [
+    `the machines have gone back to older data, as if their disks were reset. The later writes are only in the bucket, in timeline ${timeline}.`,
+    'To get a namespace with them beside the live one, or to replace the live data, including what was written since the reset:',
+    `  ${restore} --namespace NAME --as NAME-lost`,
+    `  ${restore} --replace`,
+    'Then, or to give them up: debros cluster up --ignore-archive',
+  ].join('\n')
 }
 
 export function noMajority(

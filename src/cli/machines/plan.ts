@@ -15,6 +15,7 @@ import {
   isRecordedCluster,
   noMajority,
   restoreAdvice,
+  strandedAdvice,
 } from './comparisons.ts'
 import { upRefused } from './errors.ts'
 import { RESTORE_STAGES } from './layout.ts'
@@ -209,6 +210,9 @@ export function plan(
     problems.push(
       `${outdated.map(({ host }) => host.name).join(', ')} cannot be restarted, because the others would lack a majority. Repair or remove the missing members first.`,
     )
+
+  if (request.wanted !== undefined && !consent.ignoreArchive)
+    problems.push(...(hosts[0].node.running?.stranded ?? []).map(strandedAdvice))
 
   const notes = members
     .filter(({ id }) => !isListed(id) && !request.remove.includes(id))

@@ -39,6 +39,8 @@ export interface RunningReport {
   readonly lastWrite: number
   /** Why the last backup or upload has failed. */
   readonly backupProblem?: string | undefined
+  /** The leader's timelines with writes that the cluster has lost. */
+  readonly stranded?: readonly number[]
 }
 
 /** The off-site archive, after a check of the restore point. */

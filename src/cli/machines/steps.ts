@@ -10,7 +10,7 @@ import type { Host } from './cluster-file.ts'
 import { stepFailed } from './errors.ts'
 import type { Executables } from './executables.ts'
 import type { Fleet } from './fleet.ts'
-import { EXECUTABLE, type RestoreRecord } from './layout.ts'
+import { BACKUP_FILE, EXECUTABLE, type RestoreRecord } from './layout.ts'
 import type { Machine } from './machine.ts'
 import {
   backsUp,
@@ -381,10 +381,13 @@ export class Steps {
     const [, lastIndex] = (await this.serving()).node.position
     let problem = ''
     const isUploaded = async (): Promise<true | undefined> => {
-      const { machine, node, running } = await this.serving()
+      const { machine } = await this.serving()
       const archive = await machine.ask<ArchiveReport>('read the bucket', ['archive']).catch(errorMessage)
+      // Asked after the bucket, which is then ahead only if the leader has yet to notice that it has lost writes.
+      const { node, running } = await this.serving()
       problem = running.backupProblem ?? (typeof archive === 'string' ? archive : '')
-      if (problem !== '' || typeof archive === 'string') return undefined
+      if (problem !== '' || typeof archive === 'string' || archive.newestIndex > node.position[1])
+        return undefined
       return (archive.clusters.at(-1) === node.clusterId && archive.newestIndex >= lastIndex) || undefined
     }
     await this.#until(
@@ -396,6 +399,22 @@ export class Steps {
         `${errorMessage(error)}: ${problem}\nCheck "backup" and its credentials, and run this command again.`,
       )
     })
+  }
+
+  /** The timelines with writes that the cluster has lost. Call it after `proveUpload`. */
+  async stranded(): Promise<readonly number[]> {
+    return (await this.serving()).running.stranded ?? []
+  }
+
+  async giveUpStranded(): Promise<void> {
+    const { machine } = await this.serving()
+    for (const id of await this.stranded()) {
+      const { code, output } = await machine.debros('restore', '--from', BACKUP_FILE, '--give-up', `${id}`)
+      if (code !== 0) throw stepFailed(output)
+      this.#init.say(output)
+    }
+    const isDone = async (): Promise<true | undefined> => (await this.stranded()).length === 0 || undefined
+    await this.#until('the leader still keeps a stranded timeline', isDone, UPLOAD_WAIT_MS)
   }
 
   /** `look` may list what stands in the way. The error has the last list. */

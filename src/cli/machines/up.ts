@@ -8,7 +8,7 @@ import { deployKeyFile } from '../deploy/saved-by-up.ts'
 import { type Io, paint } from '../io.ts'
 import { bucketCredentials, isSameDestination } from './backup-url.ts'
 import type { ClusterFile, ClusterSpec, Host } from './cluster-file.ts'
-import { backupPlaceOn, namespacesOf } from './comparisons.ts'
+import { backupPlaceOn, namespacesOf, strandedAdvice } from './comparisons.ts'
 import { describeHosts, describeStep } from './descriptions.ts'
 import { upRefused } from './errors.ts'
 import type { Executables } from './executables.ts'
@@ -85,12 +85,14 @@ export class Up {
     // First, because they may explain why a check below fails.
     for (const problem of pass.problems) io.error(`Not done: ${problem}`)
     await this.#report(pass.steps)
+    // Nodes that this run has started may only now have compared with the bucket.
+    const stranded = (await pass.steps.stranded()).map(strandedAdvice)
+    for (const problem of stranded) if (!pass.problems.includes(problem)) io.error(`Not done: ${problem}`)
     if (pass.problems.length === 0) await checkMetrics(fleet, pass.steps.wanted)
     if (this.#init.intent === 'restore') await pass.steps.recordRestore({ isReported: true })
     // The restore itself may be a drill. Any later run must not pass for a cluster without backups.
-    return (
-      pass.problems.length === 0 && (this.#init.intent === 'restore' || !awaitsTakeOver(pass.steps.wanted))
-    )
+    const hasBackups = this.#init.intent === 'restore' || !awaitsTakeOver(pass.steps.wanted)
+    return pass.problems.length + stranded.length === 0 && hasBackups
   }
 
   async #pass({ isFirst }: { readonly isFirst: boolean }) {
@@ -392,6 +394,7 @@ export class Up {
       isNew: intent === 'new',
     })
     if (backsUp(wanted)) await steps.proveUpload()
+    if (this.#init.consent.ignoreArchive) await steps.giveUpStranded()
     const findings = (await machine.debros('doctor')).output
     io.out(`\n${(await machine.debros('cluster', 'nodes')).output}\n${findings}\n`)
     if (findings.includes('--adv-addr'))

@@ -52,6 +52,7 @@ export function missingBackups(answering: readonly Answering[]): readonly Findin
     ...unpreparedLeader(answering),
     ...answering.flatMap(archive),
     ...answering.flatMap(offSite),
+    ...answering.flatMap(stranded),
   ]
 }
 
@@ -105,6 +106,14 @@ function offSite({ id, found }: Answering): Finding[] {
   const problem = `the off-site archive is not up to date: ${copyProblem ?? `it is ${formatAge(copyBehindMs)} behind`}`
   const next = `check the destination and the log of ${id}, which keeps retrying. Until then, recent writes would be lost with the nodes`
   return [{ kind: 'backup', problem, next }]
+}
+
+function stranded({ found }: Answering): Finding[] {
+  return (found.archive?.copyStranded ?? []).map((id) => ({
+    kind: 'data',
+    problem: `the cluster has gone back to older data, as if its disks were reset. Its later writes are only in timeline ${id} of the off-site archive`,
+    next: `restore them with "debros restore --from BACKUP.json --timeline ${id}" (see docs/operating/point-in-time-recovery.md#stranded-timelines). Then, or to give them up, run "debros cluster up --ignore-archive", or "debros restore --from BACKUP.json --give-up ${id}"`,
+  }))
 }
 
 /** Formats a duration in the largest whole unit. */

@@ -55,7 +55,8 @@ type Symptom = readonly [subject: string, found: Partial<CheckupFindings>]
 function symptomsOf(id: string, found: CheckupFindings, hasLeader: boolean): Symptom[] {
   const { ready, diverged, stuckAt = 0, stuckReason = '', disk, diskProblem, certificates = [] } = found
   const { backupFailure = '', backups = [], appProblems = [] } = found
-  const { copyBehindMs, copyProblem } = found.archive ?? {}
+  const { copyBehindMs, copyProblem, copyStranded = [] } = found.archive ?? {}
+  const archive = { fromMs: 0, behindMs: 0, problem: '', copyStranded: [] }
   // An app that is down for want of a leader, or of a ready node, is part of that incident.
   const apps = (hasLeader && ready ? appProblems : []).flatMap((text): Symptom[] => {
     const [name, , state] = text.split(' ')
@@ -69,7 +70,8 @@ function symptomsOf(id: string, found: CheckupFindings, hasLeader: boolean): Sym
     [`disk ${id}`, { disk, diskProblem }],
     [`certificate ${id}`, { certificates }],
     ['backup', { backupFailure, backups: backups.filter(({ overdueMs }) => overdueMs > 0) }],
-    ['backup', { archive: { fromMs: 0, behindMs: 0, problem: '', copyBehindMs, copyProblem } }],
+    ['backup', { archive: { ...archive, copyBehindMs, copyProblem } }],
+    ['lost writes', { archive: { ...archive, copyStranded } }],
     ...apps,
   ]
 }
@@ -80,6 +82,7 @@ export function isObservable({ subject, witness }: Problem, observation: Observa
   const leader = checkups.find((one) => one.leader)?.found
   if (leader === undefined) return false
   // A new leader reports no failure until it has tried the destination.
+  if (subject === 'lost writes') return !isArchiveUntried
   if (subject === 'backup')
     return !isArchiveUntried && (leader.backups ?? []).every((one) => one.newestMs > 0 || one.isCurrent)
   const member = checkups.find(({ id }) => id === witness)

@@ -229,5 +229,6 @@ function archiveState({ status, copy }: Pick<ArchiveService, 'status' | 'copy'>)
     copyBehindMs,
     copyProblem,
     copyCannotDelete,
+    copyStranded: copy?.stranded ?? [],
   }
 }

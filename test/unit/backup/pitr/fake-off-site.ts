@@ -34,7 +34,7 @@ export function copyOf(
       archive,
       store: typeof store === 'string' ? new DirectoryStore(store) : store,
       isLeader: () => state.leads,
-      confirmLead: async () => {},
+      confirmLead: async () => ('contents' in archive ? (await archive.contents()).lastIndex : 0),
       lock: () => ({ passphrase: KEY }),
       logger: silentLogger,
       now: () => START_MS,

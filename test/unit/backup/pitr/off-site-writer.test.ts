@@ -91,17 +91,18 @@ describe('archive copy', { tags: 'ci' }, () => {
     ...entriesFrom(8, 9),
   ]
   test.each([
-    ['a recovery', longer, { cluster: 'recovered', ancestors: ['c'] }],
-    ['data directories that were rolled back', longer, {}],
-    ['a rollback that has not reached the old end', longer.slice(0, 5), {}],
-    ['a leader that cannot prove its history', entriesFrom(20, 22), {}],
-    ['a take-over', longer.slice(0, 2), { cluster: 'other' }],
-  ])('%s starts a timeline, and the old one stays', async (_, entries, options) => {
+    ['a recovery', longer, { cluster: 'recovered', ancestors: ['c'] }, undefined],
+    ['data directories that were rolled back', longer, {}, [1]],
+    ['a rollback that has not reached the old end', longer.slice(0, 5), {}, [1]],
+    ['a leader that cannot prove its history', entriesFrom(20, 22), {}, undefined],
+    ['a take-over', longer.slice(0, 2), { cluster: 'other' }, undefined],
+  ])('%s starts a timeline, and the old one stays', async (_, entries, options, stranded) => {
     const directory = temporary()
     await copyOf(nodeWith(old), directory).look()
     const archive = nodeWith(entries, options)
     const copy = copyOf(archive, directory, { takeOver: 'c' })
     await copy.look()
+    expect(copy.status.stranded).toEqual(stranded)
     const end = entries.at(-1)!.index
     // The next leader knows the new timeline although it has no entries yet.
     const more = entriesFrom(end + 1, end + 2, { sql: 'more' })
@@ -284,11 +285,45 @@ test('archive copy - that of another cluster stays the default until a cluster w
   expect(await restored(directory)).toEqual({ state: '', log: logOf(entriesFrom(1, 5)) })
 })
 
+test('archive copy - writes that the cluster has lost stay until they are given up', async () => {
+  const directory = temporary()
+  await copyOf(nodeWith(entriesFrom(1, 9)), directory).look()
+  let nowMs = START_MS
+  const now = () => nowMs
+  const archive = nodeWith(entriesFrom(1, 3), { now })
+  await copyOf(archive, directory, { now }).look()
+  await expect((await opened(directory)).giveUp(2)).rejects.toThrow('no stranded timeline 2')
+
+  const nextLeader = copyOf(archive, directory, { now })
+  nowMs += 100 * DAY_MS
+  await nextLeader.look()
+  expect(nextLeader.status).toMatchObject({ stranded: [1], problem: undefined })
+  expect(await restored(directory, { timeline: 1 })).toEqual({ state: '', log: logOf(entriesFrom(1, 9)) })
+
+  await (await opened(directory)).giveUp(1)
+  for (const timelines of [[1, 2], [1, 2], [2]]) {
+    await nextLeader.look()
+    expect(nextLeader.status.stranded).toBeUndefined()
+    expect(await timelinesIn(directory)).toEqual(timelines)
+    nowMs += 4 * DAY_MS
+  }
+  expect(filesIn(directory, 'given-up')).toEqual([])
+})
+
+test('archive copy - a reset to the end of an earlier timeline strands the later one', async () => {
+  const directory = temporary()
+  await copyOf(nodeWith(entriesFrom(1, 3)), directory).look()
+  await copyOf(nodeWith(entriesFrom(20, 22)), directory).look()
+  const copy = copyOf(nodeWith([...entriesFrom(1, 3), noop(4, 2)]), directory)
+  await copy.look()
+  expect((await opened(directory)).timelines).toMatchObject([{ id: 2, isStranded: true }, { id: 1 }])
+})
+
 test('archive copy - an abandoned timeline expires, and everything does with archive_keep 0', async () => {
   const directory = temporary()
   await copyOf(nodeWith(entriesFrom(1, 9)), directory).look()
   let nowMs = START_MS + 20 * DAY_MS
-  const archive = nodeWith(entriesFrom(1, 3), { now: () => nowMs })
+  const archive = nodeWith(entriesFrom(20, 22), { now: () => nowMs })
   const copy = copyOf(archive, directory, { now: () => nowMs })
   for (const timelines of [[1, 2], [1, 2], [2]]) {
     await copy.look()
