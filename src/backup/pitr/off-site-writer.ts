@@ -127,8 +127,6 @@ interface Work {
   growing?: string
   /** The timeline needs a base snapshot at this index or later. */
   wantedBase: number | undefined
-  /** The id of a timeline that the next catalog write marks as stranded. */
-  strands?: number | undefined
 }
 
 interface BaseUpload {
@@ -216,7 +214,7 @@ export class OffSiteWriter {
     const tryingMs = this.#now() - (this.#tryingSinceMs ?? this.#now())
     const lateMs = tryingMs >= LATE_MS ? tryingMs : undefined
     const stranded = this.#catalog.timelines
-      .filter((one) => this.#isOurs(one) && (one.isStranded || one.id === this.#work?.strands))
+      .filter((one) => this.#isOurs(one) && one.isStranded && one.id !== this.#work?.timeline.id)
       .map(({ id }) => id)
     return {
       destination: this.#components.store.url,
@@ -319,7 +317,7 @@ export class OffSiteWriter {
     if (isChanged || before?.resets !== resets || !isDeepStrictEqual(lock, this.#lock)) {
       this.#pinnedLock = lock
       this.#work = undefined
-      this.#work = await this.#chooseTimeline(archive, resets)
+      this.#work = await this.#chooseTimeline(archive, resets, before?.timeline.id)
     }
     // The local archive was reset because it conflicted with the node's log. A base snapshot uploaded before the reset
     // may be wrong too, so request a new one.
@@ -391,8 +389,11 @@ export class OffSiteWriter {
     return cluster === this.#cluster.id || this.#cluster.ancestors.includes(cluster)
   }
 
-  /** Chooses a timeline to extend, or starts a new one. Undefined if this node has nothing to add. */
-  async #chooseTimeline(archive: Source, resets: number): Promise<Work | undefined> {
+  /**
+   * Chooses a timeline to extend, or starts a new one. Undefined if this node has nothing to add. `extended` is the one
+   * that this process has extended so far.
+   */
+  async #chooseTimeline(archive: Source, resets: number, extended?: number): Promise<Work | undefined> {
     const { confirmLead, isLeader, hasData, logger } = this.#components
     const { timelines } = this.#catalog
     const { id: cluster, ancestors } = this.#cluster
@@ -421,24 +422,18 @@ export class OffSiteWriter {
     }
     const usual = newest && (await continued(newest))
     if (usual !== undefined) return usual
-    let strands: number | undefined
     if (timelines.some((timeline) => timeline.cluster === cluster)) {
       // Only a caught-up leader may continue, or a lagging node could publish its stale state as the newest timeline.
       if (!isLeader()) return undefined
       const commitIndex = await confirmLead(this.#lifetime.signal)
-      if (newest?.cluster === cluster && (await hasLostEntries(archive, newest, commitIndex))) {
-        strands = newest.id
-        logger.error(
-          { timeline: strands },
-          'the off-site archive has writes that this cluster has lost; see "debros doctor"',
-        )
-      }
-      for (const timeline of timelines.toReversed()) {
-        const work = await continued(timeline)
-        if (work === undefined) continue
-        if (newest && timeline !== newest && fits(newest)) this.#rivalUntilMs = this.#now() + RIVAL_MS
-        return { ...work, strands }
-      }
+      let work: Work | undefined
+      for (const timeline of timelines.toReversed()) work ??= await continued(timeline)
+      if (work && newest && work.timeline.id !== newest.id && fits(newest))
+        this.#rivalUntilMs = this.#now() + RIVAL_MS
+      // If this process has never left its timeline, the newest one is a copy's.
+      const isSuspect = newest?.cluster === cluster && (work === undefined || work.timeline.id !== extended)
+      if (isSuspect && (await hasLostEntries(archive, newest, commitIndex))) await this.#strand(newest)
+      if (work !== undefined) return work
     }
     const id = Math.max(0, ...timelines.map(({ id }) => id)) + 1
     const timeline = { id, cluster, ancestors, keyId, sinceMs: this.#now(), bases: [], logs: [] }
@@ -449,7 +444,18 @@ export class OffSiteWriter {
     )
     // Require a base snapshot at the end of the log. With an older snapshot, a restore would lose writes that the
     // previous timeline already contains.
-    return { archive, resets, timeline, strands, wantedBase: (await archive.contents()).lastIndex }
+    return { archive, resets, timeline, wantedBase: (await archive.contents()).lastIndex }
+  }
+
+  /** Records it at once, because the evidence may be gone after a restart. */
+  async #strand(timeline: Timeline): Promise<void> {
+    if (timeline.isStranded) return
+    const stranded = { ...timeline, isStranded: true }
+    await this.#write(this.#catalog.timelines.map((one) => (one === timeline ? stranded : one)))
+    this.#components.logger.error(
+      { timeline: timeline.id },
+      'the off-site archive has writes that this cluster has lost; see "debros doctor"',
+    )
   }
 
   /**
@@ -664,15 +670,13 @@ export class OffSiteWriter {
     const timeline = { ...work.timeline, ...change }
     const others = this.#catalog.timelines.filter(({ id }) => id !== timeline.id)
     await this.#write([
-      ...others.map((other) => ({
-        ...other,
-        untilMs: other.untilMs ?? this.#now(),
-        isStranded: other.id === work.strands || other.isStranded,
-      })),
+      // Without `untilMs`, versions that know no stranded timelines do not start to expire one either.
+      ...others.map((other) =>
+        other.isStranded ? other : { ...other, untilMs: other.untilMs ?? this.#now() },
+      ),
       timeline,
     ])
     work.timeline = timeline
-    work.strands = undefined
     this.#hold(lastIndexIn(timeline))
   }
 
@@ -716,8 +720,9 @@ export class OffSiteWriter {
     const { timelines } = this.#catalog
     const kept = timelines.flatMap((timeline) => {
       if (!this.#isOurs(timeline)) return timeline
-      const isOld = !timeline.isStranded && (timeline.untilMs ?? Infinity) < sinceMs
-      const hasExpired = timeline.id !== work?.timeline.id && (erased?.isReady || isOld)
+      const isOther = timeline.id !== work?.timeline.id
+      if (isOther && timeline.isStranded && keepMs > 0 && !erased?.isReady) return timeline
+      const hasExpired = isOther && (erased?.isReady || (timeline.untilMs ?? Infinity) < sinceMs)
       return keepMs === 0 || hasExpired ? [] : pruned(timeline)
     })
     if (filesOf(kept).length < filesOf(timelines).length) {

@@ -102,7 +102,7 @@ export async function readArchiveEnd(from: string, io: Io): Promise<ArchiveEnd> 
 export async function listTimelines(from: string, io: Io): Promise<void> {
   using archive = await openCatalog(from, io)
   for (const { id, cluster, spans, isStranded } of archive.timelines) {
-    const state = id === archive.timeline ? 'newest' : isStranded ? 'stranded' : 'abandoned'
+    const state = isStranded ? 'stranded' : id === archive.timeline ? 'newest' : 'abandoned'
     io.out(`Timeline ${id} of cluster ${cluster} (${state})`)
     for (const { from, to } of spans)
       io.out(

@@ -130,6 +130,7 @@ async function askNode(apps: readonly string[], io: Io): Promise<Partial<NodeRep
       isFinalized: at('store.feature_level.in_force') === at('store.feature_level.supported'),
       lastWrite: Number(at('store.db_applied_index')),
       backupProblem: problem ? String(problem) : undefined,
+      isArchiveUntried: at('archive.off_site.untried') === true,
       stranded: asArray(at('archive.off_site.stranded_timelines')).map(Number),
     },
   }

@@ -177,7 +177,8 @@ export function strandedAdvice(timeline: number): string {
   const restore = `debros cluster exec -- restore --from ${BACKUP_FILE} --key-file ${DATA}/${CLUSTER_SECRET_FILE_NAME} --timeline ${timeline}`
   return [
     `the machines have gone back to older data, as if their disks were reset. The later writes are only in the bucket, in timeline ${timeline}.`,
-    'To get a namespace with them beside the live one, or to replace the live data, including what was written since the reset:',
+    'If instead a copy of the machines has run with the same bucket, they are the writes of that copy.',
+    'Act before a lifecycle rule deletes them. To get a namespace with them beside the live one, or to replace the live data, including what was written since the reset:',
     `  ${restore} --namespace NAME --as NAME-lost`,
     `  ${restore} --replace`,
     'Then, or to give them up: debros cluster up --ignore-archive',

@@ -42,6 +42,8 @@ export function describeStep(step: PlanStep): string {
       return `Disable the service of ${step.name}, and remove it from the cluster.`
     case 'restore':
       return 'Restore the backup unless that is done, without replacing any data, and activate the apps.'
+    case 'give up':
+      return `Give up the writes that only the bucket has${step.timelines ? `, in timeline ${step.timelines.join(' and ')}` : ''}. They then expire.`
     case 'update files':
       return `Update the join addresses of ${step.host.name}, without a restart.`
     case 'restart': {

@@ -41,6 +41,8 @@ export type PlanStep =
     }
   | { readonly do: 'remove'; readonly name: string }
   | { readonly do: 'restore' }
+  /** Without `timelines`: the bucket's newest, which stopped nodes are behind. */
+  | { readonly do: 'give up'; readonly timelines?: readonly number[] }
   | {
       readonly do: 'restart'
       readonly hosts: readonly Host[]
@@ -166,6 +168,10 @@ export function plan(
       changed: changed.map(hostOf),
       changes: [...new Set(changed.flatMap(changesOf))],
     })
+  const { stranded = [] } = hosts[0].node.running ?? {}
+  if (isBehind) steps.push({ do: 'give up' })
+  else if (consent.ignoreArchive && stranded.length > 0) steps.push({ do: 'give up', timelines: stranded })
+  else if (request.wanted !== undefined) problems.push(...stranded.map(strandedAdvice))
   const joiners = found.filter((one) => one.kind === 'empty' || superseded.includes(one as MemberHost))
   // A file from an older branch may name the machine that a member had before it was replaced.
   const isElsewhere = (one: Found): boolean =>
@@ -210,9 +216,6 @@ export function plan(
     problems.push(
       `${outdated.map(({ host }) => host.name).join(', ')} cannot be restarted, because the others would lack a majority. Repair or remove the missing members first.`,
     )
-
-  if (request.wanted !== undefined && !consent.ignoreArchive)
-    problems.push(...(hosts[0].node.running?.stranded ?? []).map(strandedAdvice))
 
   const notes = members
     .filter(({ id }) => !isListed(id) && !request.remove.includes(id))

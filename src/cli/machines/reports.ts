@@ -39,6 +39,8 @@ export interface RunningReport {
   readonly lastWrite: number
   /** Why the last backup or upload has failed. */
   readonly backupProblem?: string | undefined
+  /** Whether it leads, and has yet to compare its log with the bucket. */
+  readonly isArchiveUntried?: boolean
   /** The leader's timelines with writes that the cluster has lost. */
   readonly stranded?: readonly number[]
 }

@@ -87,6 +87,8 @@ export class Steps {
         return await this.#join(step.host)
       case 'remove':
         return await this.#remove(step.name)
+      case 'give up':
+        return await this.#giveUp(step.timelines)
       case 'restore':
         return await this.#restore()
       case 'update files':
@@ -381,13 +383,12 @@ export class Steps {
     const [, lastIndex] = (await this.serving()).node.position
     let problem = ''
     const isUploaded = async (): Promise<true | undefined> => {
-      const { machine } = await this.serving()
+      const { machine, node, running } = await this.serving()
       const archive = await machine.ask<ArchiveReport>('read the bucket', ['archive']).catch(errorMessage)
-      // Asked after the bucket, which is then ahead only if the leader has yet to notice that it has lost writes.
-      const { node, running } = await this.serving()
       problem = running.backupProblem ?? (typeof archive === 'string' ? archive : '')
-      if (problem !== '' || typeof archive === 'string' || archive.newestIndex > node.position[1])
-        return undefined
+      if (problem !== '' || typeof archive === 'string' || running.isArchiveUntried) return undefined
+      // The leader may be a machine that the file lacks.
+      if (!running.isLeader && node.members.length <= this.#hosts.length) return undefined
       return (archive.clusters.at(-1) === node.clusterId && archive.newestIndex >= lastIndex) || undefined
     }
     await this.#until(
@@ -406,14 +407,18 @@ export class Steps {
     return (await this.serving()).running.stranded ?? []
   }
 
-  async giveUpStranded(): Promise<void> {
+  /** Without `timelines`, it gives up the one that the nodes strand as they start. */
+  async #giveUp(timelines: readonly number[] | undefined): Promise<void> {
+    if (timelines === undefined && backsUp(this.#wanted)) await this.proveUpload()
+    const ids = timelines ?? (await this.stranded()).slice(-1)
     const { machine } = await this.serving()
-    for (const id of await this.stranded()) {
+    for (const id of ids) {
       const { code, output } = await machine.debros('restore', '--from', BACKUP_FILE, '--give-up', `${id}`)
       if (code !== 0) throw stepFailed(output)
       this.#init.say(output)
     }
-    const isDone = async (): Promise<true | undefined> => (await this.stranded()).length === 0 || undefined
+    const isDone = async (): Promise<true | undefined> =>
+      (await this.stranded()).every((id) => !ids.includes(id)) || undefined
     await this.#until('the leader still keeps a stranded timeline', isDone, UPLOAD_WAIT_MS)
   }
 

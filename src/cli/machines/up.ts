@@ -394,7 +394,6 @@ export class Up {
       isNew: intent === 'new',
     })
     if (backsUp(wanted)) await steps.proveUpload()
-    if (this.#init.consent.ignoreArchive) await steps.giveUpStranded()
     const findings = (await machine.debros('doctor')).output
     io.out(`\n${(await machine.debros('cluster', 'nodes')).output}\n${findings}\n`)
     if (findings.includes('--adv-addr'))

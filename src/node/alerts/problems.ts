@@ -82,7 +82,9 @@ export function isObservable({ subject, witness }: Problem, observation: Observa
   const leader = checkups.find((one) => one.leader)?.found
   if (leader === undefined) return false
   // A new leader reports no failure until it has tried the destination.
-  if (subject === 'lost writes') return !isArchiveUntried
+  // Only a leader that has read the catalog knows.
+  if (subject === 'lost writes')
+    return !isArchiveUntried && leader.archive?.copyBehindMs !== undefined && !leader.archive.copyProblem
   if (subject === 'backup')
     return !isArchiveUntried && (leader.backups ?? []).every((one) => one.newestMs > 0 || one.isCurrent)
   const member = checkups.find(({ id }) => id === witness)

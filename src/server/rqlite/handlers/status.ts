@@ -314,6 +314,7 @@ function describeArchive({ archive }: Pick<ClusterService, 'archive'>): { archiv
           behind: formatDuration(Math.round(copy.behindMs ?? 0)),
           last_error: copy.problem,
           cannot_delete: copy.cannotDelete,
+          untried: copy.behindMs === undefined || undefined,
           stranded_timelines: copy.stranded,
         },
       }),

@@ -129,6 +129,9 @@ describe('archive copy', { tags: 'ci' }, () => {
     const b = entriesFrom(5, 7, { sql: 'b' })
     expect(await restored(directory, { timeline: 2 })).toEqual({ state: 'state 4', log: logOf(b) })
     for (const { copy } of halves) expect(copy.status?.problem).toContain('two clusters with the same id')
+    // The half that was there first has lost nothing.
+    await halves[0].copy.look()
+    expect(halves[0].copy.status.stranded).toBeUndefined()
   })
 
   test.each(['secret', 'recipients'])(
@@ -308,6 +311,17 @@ test('archive copy - writes that the cluster has lost stay until they are given 
     nowMs += 4 * DAY_MS
   }
   expect(filesIn(directory, 'given-up')).toEqual([])
+})
+
+test('archive copy - a loss is recorded before the next timeline has a base snapshot', async () => {
+  const directory = temporary()
+  await copyOf(nodeWith(entriesFrom(1, 9)), directory).look()
+  const archive = nodeWith(entriesFrom(1, 3))
+  archive.openBase = () => Promise.reject(new Error('no room'))
+  await copyOf(archive, directory).look()
+  const later = copyOf(nodeWith(entriesFrom(20, 22)), directory)
+  await later.look()
+  expect(later.status.stranded).toEqual([1])
 })
 
 test('archive copy - a reset to the end of an earlier timeline strands the later one', async () => {

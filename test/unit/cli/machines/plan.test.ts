@@ -132,6 +132,7 @@ test('plan - never starts a second cluster, and never gives up data', () => {
       expect([kept[0].node.clusterId, ...kept[0].node.ancestors]).toContain(recordedId)
     for (const [i, step] of steps.entries()) {
       seen.add(step.do)
+      if (step.do === 'give up') expect(situation.consent.ignoreArchive).toBe(true)
       if (step.do === 'bootstrap') {
         expect([i, intent === 'match']).toEqual([0, false])
         expect(found.filter(({ kind }) => kind !== 'empty')).toEqual([])
@@ -155,6 +156,7 @@ test('plan - never starts a second cluster, and never gives up data', () => {
   expect([...seen].sort()).toEqual([
     'abandon',
     'bootstrap',
+    'give up',
     'join',
     'remove',
     'restart',
@@ -274,6 +276,13 @@ test('plan - does not start the machine that a member had before it was replaced
   expect(stepsOf({ found })).toMatchObject([{ do: 'start' }])
   found[0].node.members[2].address = 'd:7001'
   expect(stepsOf({ found })).toContain('c still runs on another machine')
+})
+
+test('plan - gives up a stranded timeline only as a step that was asked for', () => {
+  const found = [member('a', { state: 'leader' }), member('b'), member('c')]
+  found[0].node.running.stranded = [1]
+  expect(stepsOf({ found })).toEqual([])
+  expect(stepsOf({ found, consent: { ignoreArchive: true } })).toEqual([{ do: 'give up', timelines: [1] }])
 })
 
 test('plan - repairs before it restarts, and restarts the leader last', () => {

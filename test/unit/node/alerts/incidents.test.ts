@@ -130,6 +130,15 @@ test('alerts - a problem that cannot be examined has not ended', () => {
   expect(during(600, withoutB)).toEqual(['-app board,-app board certificate'])
 })
 
+test('alerts - lost writes end only once a leader has read the catalog', () => {
+  const { during } = sender()
+  const leading = (copy) => cluster({ a: { archive: { fromMs: 0, behindMs: 0, problem: '', ...copy } } })
+  expect(during(600, leading({ copyBehindMs: 0, copyStranded: [1] }))).toEqual(['+lost writes'])
+  expect(during(600, leading({}))).toEqual([])
+  expect(during(600, leading({ copyBehindMs: 60_000, copyProblem: 'denied' }))).toEqual(['+backup'])
+  expect(during(600, leading({ copyBehindMs: 0 }))).toEqual(['-backup,-lost writes'])
+})
+
 test('alerts - the leader sends if it can, and otherwise the lowest name', () => {
   expect(senderAmong(['c', 'a', 'b'], 'b')).toBe('b')
   expect(senderAmong(['c', 'b'], undefined)).toBe('b')
