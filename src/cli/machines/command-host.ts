@@ -14,7 +14,12 @@ import {
   deployKeyOf,
   NOTHING_RESTORED,
 } from '../../deploy/format/index.ts'
-import { readArchiveEnd, resolveRestorePoint, withOfflineArchive } from '../backup/archive-source.ts'
+import {
+  giveUpTimeline,
+  readArchiveEnd,
+  resolveRestorePoint,
+  withOfflineArchive,
+} from '../backup/archive-source.ts'
 import { parseRestorePoint } from '../backup/restore-point.ts'
 import { withTemporaryDirectory } from '../backup/temporary-directory.ts'
 import { fetchStatus, quorumOf } from '../cluster/command-status.ts'
@@ -54,6 +59,7 @@ export function addHostCommands(parent: Command, { io, build }: CommandContext):
     const { tryOffSite } = await import('../../backup/index.ts')
     return await withTemporaryDirectory((directory) => tryOffSite(file, io.env, directory))
   })
+  reporting('give-up', ([id]) => giveUpTimeline(BACKUP_FILE, Number(id), io))
   reporting('backup', () => uploadBackup(io))
   reporting('listens', async ([address = '']) => checkListens(address))
   reporting('generation', ([app = '']) => generationOf(app))

@@ -10,7 +10,7 @@ import type { Host } from './cluster-file.ts'
 import { stepFailed } from './errors.ts'
 import type { Executables } from './executables.ts'
 import type { Fleet } from './fleet.ts'
-import { BACKUP_FILE, EXECUTABLE, type RestoreRecord } from './layout.ts'
+import { EXECUTABLE, type RestoreRecord } from './layout.ts'
 import type { Machine } from './machine.ts'
 import {
   backsUp,
@@ -413,9 +413,8 @@ export class Steps {
     const ids = timelines ?? (await this.stranded()).slice(-1)
     const { machine } = await this.serving()
     for (const id of ids) {
-      const { code, output } = await machine.debros('restore', '--from', BACKUP_FILE, '--give-up', `${id}`)
-      if (code !== 0) throw stepFailed(output)
-      this.#init.say(output)
+      await machine.ask('give up a timeline', ['give-up', `${id}`])
+      this.#init.say(`Gave up timeline ${id}.`)
     }
     const isDone = async (): Promise<true | undefined> =>
       (await this.stranded()).every((id) => !ids.includes(id)) || undefined
