@@ -47,6 +47,7 @@ async function makeBinary(parts: string, arch: Arch): Promise<string> {
   writeFileSync(join(assets, TEMPLATE_ASSET), JSON.stringify(readTemplate()))
   for (const path of Object.values(PACKAGED)) copyFileSync(join(root, path), join(assets, basename(path)))
   cpSync(join(root, 'src/sql/builds'), assets, { recursive: true })
+  copyFileSync(join(root, 'node_modules/libpg-query/wasm/libpg-query.wasm'), join(assets, 'libpg-query.wasm'))
   const native = join(root, 'node_modules/classic-level/prebuilds', NATIVE_CODE[arch])
   copyFileSync(native, join(assets, 'leveldb.node'))
 

@@ -5,13 +5,30 @@
  */
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { rolldown } from 'rolldown'
+import { type Plugin, rolldown } from 'rolldown'
 import { writeConsole } from './console.ts'
 import { httpModule } from './http-module.ts'
 import { writeReplicaWorker } from './replica-worker.ts'
 
-/** This package looks for native code next to itself. */
-const LEFT_ALONE = ['level']
+/** These packages look for native code or WebAssembly next to themselves. */
+const LEFT_ALONE = ['level', 'libpg-query']
+
+/** Makes PostgreSQL's parser, which loads its WebAssembly as soon as it is imported, take that from the executable. */
+const EMBEDDED_PARSER: Plugin = {
+  name: 'embedded-parser',
+  transform: {
+    filter: { id: /libpg-query\/wasm\/index\.c?js$/ },
+    handler(code) {
+      const asset = "process.getBuiltinModule('node:sea').getRawAsset('libpg-query.wasm')"
+      const changed = code.replace(
+        'let compiledWasm;',
+        `let compiledWasm = new WebAssembly.Module(${asset});`,
+      )
+      if (changed === code) throw new Error('libpg-query has changed how it loads its WebAssembly')
+      return changed
+    },
+  },
+}
 
 interface Bundle {
   readonly input: Readonly<Record<string, string>>
@@ -83,7 +100,7 @@ async function bundle(init: Bundle): Promise<void> {
   const { input, format, to, external = LEFT_ALONE } = init
   const { extension = format === 'cjs' ? '.cjs' : '.js' } = init
   const made = await rolldown({
-    ...{ input, platform: 'node', external: [...external], plugins: [httpModule()] },
+    ...{ input, platform: 'node', external: [...external], plugins: [httpModule(), EMBEDDED_PARSER] },
     ...(init.isLean && { treeshake: { moduleSideEffects: (id) => id.includes('node_modules') } }),
     // apg-js has a typing error in its 'use strict'. Modules are strict anyway.
     onLog: (level, log, report) => {

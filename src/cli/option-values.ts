@@ -1,5 +1,5 @@
 /** Parsers for option values, shared by several commands. */
-import { readFileSync } from 'node:fs'
+import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Readable } from 'node:stream'
 import { InvalidArgumentError, Option } from 'commander'
@@ -113,4 +113,10 @@ export function namespaceNamed(name: string): string {
   const namespace = name === '.' ? projectNamespace() : name
   if (namespace !== undefined) return namespace
   throw new InvalidArgumentError('That needs a debros.json with a "namespace" in this folder or above it.')
+}
+
+/** The text of all files in `dir` that match, without lines that are commented out. */
+export function textOf(dir: string, glob: string): string {
+  const texts = globSync(glob, { cwd: dir }).map((path) => readGivenText(join(dir, path)))
+  return texts.join('\n').replaceAll(/^\s*\/\/.*/gm, '')
 }

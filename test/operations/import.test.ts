@@ -70,16 +70,22 @@ describe('import from PostgreSQL', () => {
 
   test('no value changes silently', async () => {
     const { url } = await database('types', fixture('types.sql'))
-    const output = await debros(`import ${url} --namespace types`)
+    const forms = '--as real --as numbers.whole=integer --as numbers.long=text'
+    expect(await debros(`import ${url} --namespace types ${forms}`)).toMatch(
+      /^exit 1(?=.*allow changed-values)(?=.*allow lost-constraints).*Nothing was imported/s,
+    )
+    const output = await debros(
+      `import ${url} --namespace types ${forms} --allow changed-values,lost-constraints`,
+    )
     expect(output).toMatch(/^exit 0.*Imported 11 rows in 5 tables/s)
     for (const line of [
-      /long +numeric +TEXT +some values have too many digits/,
-      /single +real +REAL +1 NaN.*; 1 -0/,
-      /zoned .* 1 infinite, BC or after 9999/,
-      /name +public.citext +TEXT +1 beyond ASCII/,
-      /list .* 1 with a lower bound other than 1/,
+      /long +numeric +TEXT +text +sorts and compares as text/,
+      /numbers.single: 1 value has NaN/,
+      /times.zoned: 1 value has an infinite time/,
+      /texts.name: 1 value has letters beyond ASCII/,
+      /texts.list: 1 value has a lower bound other than 1/,
       /default: public.defaults.lucky/,
-      /generated column: public.defaults.twice/,
+      /generated column: defaults.twice/,
       /counter outside a single-column key: public.events.n/,
       /one partition: only_old/,
     ])
@@ -152,7 +158,8 @@ describe('import from PostgreSQL', () => {
   })
 
   test('a Supabase project answers the same, and keeps its keys', async () => {
-    const { url, client } = await database('shop', fixture('shop.sql'))
+    const { url: source, client } = await database('shop', fixture('shop.sql'))
+    const url = `${source} --as real --allow lost-constraints`
     const query = queriesOf('shop')
     const plan = await debros(`import ${url} --namespace shop --dry-run`)
     expect(plan).toMatch(
@@ -161,7 +168,7 @@ describe('import from PostgreSQL', () => {
     expect(await query('SELECT * FROM sqlite_schema')).toEqual([])
     expect(await debros(`import ${url} --namespace shop`)).toMatch(/^exit 0.*checksums match/s)
     expect(readFileSync(join(directory, 'shop.left-behind.sql'), 'utf8')).toMatch(
-      /CHECK \(\(price >= .*INSERT INTO public.profiles.*CREATE POLICY own_orders.*lower\(title\).*CREATE VIEW public.sales/s,
+      /REFERENCES auth.users.*INSERT INTO public.profiles.*CREATE POLICY own_orders.*CREATE VIEW public.sales/s,
     )
     for (const [ours, theirs = ours] of [
       ['SELECT count(*), sum(quantity), max(order_id) AS last FROM items'],
@@ -192,6 +199,8 @@ describe('import from PostgreSQL', () => {
       expect([rows.length > 0, plain(await query(ours))], ours).toEqual([true, plain(rows)])
     }
     await expect(query('DELETE FROM products')).rejects.toThrow('FOREIGN KEY')
+    await expect(query('UPDATE products SET price = -1')).rejects.toThrow('CHECK')
+    await expect(query("INSERT INTO products (title) VALUES ('PRODUCT 1')")).rejects.toThrow('UNIQUE')
     await query('DELETE FROM profiles')
     expect(await query('SELECT count(*) FROM items')).toEqual([[0]])
 
@@ -212,14 +221,16 @@ describe('import from PostgreSQL', () => {
   test('whatever is not carried over is listed', async () => {
     const { url } = await database(
       'listed',
-      `CREATE SCHEMA api; CREATE VIEW api.one AS SELECT 1; CREATE SCHEMA kinds; CREATE DOMAIN kinds.positive int CHECK (VALUE > 0);
+      `CREATE SCHEMA api; CREATE VIEW api.one AS SELECT 1; CREATE SCHEMA kinds; CREATE DOMAIN kinds.positive int CHECK (VALUE % 2 > 0);
       CREATE COLLATION ci (provider = icu, locale = 'und-u-ks-level2', deterministic = false); CREATE SEQUENCE ids;
       CREATE TABLE a (id int PRIMARY KEY DEFAULT nextval('ids'), email text, n kinds.positive, code numeric UNIQUE, price numeric(10, 2));
       CREATE UNIQUE INDEX emails ON a (email COLLATE ci);
       CREATE TABLE b (id int PRIMARY KEY DEFAULT nextval('ids'), a int REFERENCES a DEFERRABLE, code numeric REFERENCES a (code));
       INSERT INTO a (code, price) VALUES (1.50, 10), (0.12345678901234567890123, 2); INSERT INTO b (code) VALUES (1.5)`,
     )
-    const output = await debros(`import ${server}?dbname=listed&pgbouncer=true --namespace listed`)
+    const output = await debros(
+      `import ${server}?dbname=listed&pgbouncer=true --namespace listed --as text --as a.price=real --allow lost-constraints`,
+    )
     for (const line of [
       'exit 0: From the database listed at',
       'schema: api',
@@ -247,7 +258,7 @@ describe('import from PostgreSQL', () => {
     )
     const line = `import ${url} --namespace faulty --exclude debros_rules`
     expect(await debros(`import ${url}`)).toMatch(/^exit 1.*debros_rules cannot be imported/s)
-    expect(await debros(line)).toMatch(/^exit 1.*public.c: a row has no parent in p/s)
+    expect(await debros(line)).toMatch(/^exit 1.*c has 1 without a parent in p/s)
     await client.query(
       "DELETE FROM c; CREATE TABLE large AS SELECT repeat('x', 1000000) FROM generate_series(1, 9)",
     )

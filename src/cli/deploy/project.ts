@@ -1,5 +1,6 @@
 /** Reads `debros.json`. */
 import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { z } from 'zod'
 import { errorMessage, isNamespace, parseWrittenJson } from '../../base/index.ts'
 import { APP_SETTINGS, deployFailed, HEALTH_PATH, parseAs } from '../../deploy/format/index.ts'
@@ -50,14 +51,15 @@ export function publicFoldersOf({
   )
 }
 
-export function readProject(): Project {
-  if (!existsSync(PROJECT_FILE))
+export function readProject(dir = '.'): Project {
+  const path = join(dir, PROJECT_FILE)
+  if (!existsSync(path))
     throw deployFailed(
       `there is no ${PROJECT_FILE} here. Run this in your project's folder; "debros init" creates one`,
     )
   let document: unknown
   try {
-    document = parseWrittenJson(readGivenText(PROJECT_FILE))
+    document = parseWrittenJson(readGivenText(path))
   } catch (error) {
     throw deployFailed(`${PROJECT_FILE} is not JSON: ${errorMessage(error)}`)
   }

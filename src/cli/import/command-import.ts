@@ -9,27 +9,28 @@ import { impliedNamespace } from '../connect/implied-namespace.ts'
 import { EXIT_FAILURE, EXIT_UNKNOWN } from '../exit-codes.ts'
 import type { Io } from '../io.ts'
 import { namespaceNamed } from '../option-values.ts'
+import { type PostgresOptions, postgresOptions } from './postgres-options.ts'
 
 const HELP = `
 From PostgreSQL, it reads one snapshot, prints its plan, and builds a SQLite file in TMPDIR. Once row counts and
 checksums match, that file replaces the namespace's database. The password can be in PGPASSWORD or ~/.pgpass.
+
+In a project with SQLite migrations, the rows go into the app's own tables, in the forms that its ORM writes. Anything
+that would be lost stops the import, and the plan names the option that accepts it.
 
 A file's rows are added to a table, which is created if need be. Either way, all is imported or nothing.
 
 Examples:
   $ debros import postgres://user@host/shop --dry-run
   $ debros import postgres://user@host/shop --namespace shop
+  $ debros import postgres://user@host/shop --namespace shop --as orders.total=minor-units --allow lost-fractions
   $ debros import postgres://user@host/shop --namespace shop --schema public --schema billing --exclude audit_log
   $ debros import orders.ndjson --table orders
 `
 
-interface ImportOptions extends ApiOptions {
+interface ImportOptions extends ApiOptions, PostgresOptions {
   readonly namespace?: string
   readonly dryRun?: boolean
-  readonly schema?: readonly string[]
-  readonly exclude?: readonly string[]
-  readonly replace?: boolean
-  readonly json?: boolean
   readonly table?: string
   readonly yes?: boolean
   readonly null?: string
@@ -39,15 +40,10 @@ interface ImportOptions extends ApiOptions {
   readonly encoding?: string
 }
 
-const FOR_POSTGRES = ['schema', 'exclude', 'replace', 'json'] as const
+const FOR_POSTGRES = ['schema', 'exclude', 'migrations', 'plain', 'as', 'allow', 'replace', 'json'] as const
 const FOR_FILES = ['table', 'yes', 'null', 'colsep', 'decimal', 'skip', 'encoding'] as const
 
 export function addImportCommand({ program, io, finish }: CommandContext): void {
-  const repeated = (flags: string, description: string): Option =>
-    new Option(flags, `${description}; can be repeated`).argParser((one, all: readonly string[] = []) => [
-      ...all,
-      one,
-    ])
   const command = program
     .command('import')
     .summary('import a PostgreSQL database, or a CSV or JSON file')
@@ -59,10 +55,8 @@ export function addImportCommand({ program, io, finish }: CommandContext): void 
       namespaceNamed,
     )
     .option('--dry-run', 'only show the plan')
-    .addOption(repeated('--schema <name>', 'PostgreSQL: a schema to import, by default public'))
-    .addOption(repeated('--exclude <table>', 'PostgreSQL: a table to leave out'))
-    .option('--replace', "PostgreSQL: overwrite the namespace's tables and rules")
-    .option('--json', 'PostgreSQL: print the plan and the result as JSON')
+  for (const option of postgresOptions()) command.addOption(option)
+  command
     .option('--table <name>', "file: the table to add the rows to (default: the file's name)")
     .option('--yes', 'file: import despite doubtful values')
     .option('--null <text>', 'CSV: the unquoted text that means NULL')
@@ -126,12 +120,7 @@ async function run(
     const { importFile } = await import('./import-file.ts')
     return await importFile(call, { ...common, ...format, path: source, table, acceptsDoubts: yes }, io)
   }
-  const { schema = ['public'], exclude: excluded = [], replace = false, json: isJson = false } = options
   const { importPostgres } = await import('./import-postgres.ts')
-  await importPostgres(
-    call,
-    { ...common, url: source, schemas: [...new Set(schema)], excluded, replace, isJson },
-    io,
-  )
+  await importPostgres(call, { ...options, ...common, url: source }, io)
   return true
 }

@@ -1,18 +1,63 @@
 /** Shows the plan, and saves what is left behind. */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
-import type { PostgresPlan } from '../../import/postgres/index.ts'
+import type { AppTool, Obstacle, PostgresPlan } from '../../import/postgres/index.ts'
 import { formatCount } from '../io.ts'
 import { visible } from '../terminal/display.ts'
 import { formatTable } from '../terminal/table.ts'
 
 const NAMES_MAX = 8
+const PRISMA_TIMES = `Times are written as Prisma's adapter does by default: 2026-03-01T04:30:00.000+00:00.
+If your app sets timestampFormat: 'unixepoch-ms', add --as unixepoch-ms.`
 
-export function describePlan({ tables, leftBehind }: PostgresPlan): string {
-  const described = tables.map(({ source, name, rows, columns }) => {
-    const lines = columns.map(({ name, declared, mapping, notes }) =>
-      [name, declared, mapping.type, notes.join('; ')].map(visible),
+const REMEDIES: Readonly<Record<Obstacle['check'], string>> = {
+  'no-form': 'These columns need a form. Choose each with --as TABLE.COLUMN=FORM, or all with --as FORM',
+  'lost-tables':
+    "The app's schema lacks these tables. Add them to it, or leave each out with --exclude TABLE",
+  'lost-columns': 'These columns have no place in the new tables',
+  'lost-constraints': 'These constraints would no longer hold',
+  'lost-fractions': 'These times would be truncated',
+  rounding: 'These numbers would be rounded',
+  'changed-values': 'These values would change, or compare differently',
+  'unfilled-indexes': 'These virtual tables would lack the imported rows',
+}
+
+export function describeObstacles(obstacles: readonly Obstacle[], hasApp: boolean): string {
+  const groups = [...Map.groupBy(obstacles, ({ check }) => check)].map(([check, all]) => {
+    const isLoss = check !== 'no-form' && check !== 'lost-tables'
+    const lines = all.map(({ subject, message }) => visible(`  ${subject}: ${message}`))
+    return [`${REMEDIES[check]}${isLoss ? `. To accept that, add --allow ${check}` : ''}:`, ...lines].join(
+      '\n',
     )
-    const table = formatTable(['COLUMN', 'POSTGRESQL', 'BECOMES', 'NOTE'], lines).replace(/^/gm, '  ')
+  })
+  const other = hasApp ? ["You can also change the app's schema, or ignore it with --plain."] : []
+  return ['the import needs your decision.', ...groups, ...other].join('\n\n')
+}
+
+function notesOf({
+  mapping,
+  hasLooseCollation,
+}: PostgresPlan['tables'][number]['columns'][number]): string[] {
+  return [mapping.note ?? [], hasLooseCollation ? 'compares exactly, without its collation' : []].flat()
+}
+
+export function describePlan(
+  { tables, leftBehind, obstacles }: PostgresPlan,
+  allowed: readonly string[],
+  tool: AppTool | undefined,
+): string {
+  const described = tables.map(({ source, name, rows, columns }) => {
+    const lines = columns.map((column) => {
+      const { name, declared, mapping, obstacles } = column
+      const isOpen = obstacles.some(({ check }) => check === 'no-form')
+      return [
+        name,
+        declared,
+        isOpen ? '?' : mapping.type,
+        mapping.form ?? '',
+        notesOf(column).join('; '),
+      ].map(visible)
+    })
+    const table = formatTable(['COLUMN', 'POSTGRESQL', 'BECOMES', 'FORM', 'NOTE'], lines).replace(/^/gm, '  ')
     return `${visible(`${source.reference} becomes ${name}`)}, with ${formatCount(rows, 'row')}\n${table}`
   })
   const kinds = [...Map.groupBy(leftBehind, ({ kind }) => kind)].map(([kind, all]) => {
@@ -24,8 +69,16 @@ export function describePlan({ tables, leftBehind }: PostgresPlan): string {
         .join(', ')}${more}`,
     )
   })
+  const accepted = obstacles
+    .filter(({ check }) => allowed.includes(check))
+    .map(({ subject, message }) => visible(`  ${subject}: ${message}`))
+  const hasPrismaTimes =
+    tool === 'prisma' &&
+    tables.some(({ columns }) => columns.some(({ mapping }) => mapping.form === 'iso8601'))
   return [
     ...described,
+    ...(hasPrismaTimes ? [PRISMA_TIMES] : []),
+    ...(accepted.length > 0 ? [['Accepted with --allow:', ...accepted].join('\n')] : []),
     ['Left behind, besides comments and privileges:', ...(kinds.length > 0 ? kinds : ['  nothing'])].join(
       '\n',
     ),
@@ -33,20 +86,25 @@ export function describePlan({ tables, leftBehind }: PostgresPlan): string {
 }
 
 /** For `--json`. */
-export function planAsJson({ tables, leftBehind }: PostgresPlan): object {
+export function planAsJson(
+  { tables, leftBehind, obstacles }: PostgresPlan,
+  allowed: readonly string[],
+): object {
   return {
     tables: tables.map(({ source, name, rows, columns }) => ({
       source: source.reference,
       name,
       rows,
-      columns: columns.map(({ name, declared, mapping, notes }) => ({
-        name,
-        from: declared,
-        to: mapping.type,
-        notes,
+      columns: columns.map((column) => ({
+        name: column.name,
+        from: column.declared,
+        to: column.mapping.type,
+        form: column.mapping.form,
+        notes: notesOf(column),
       })),
     })),
     leftBehind,
+    findings: obstacles.map((one) => ({ ...one, allowed: allowed.includes(one.check) })),
   }
 }
 

@@ -7,7 +7,8 @@ import { localDriversIn } from '../deploy/code/local-drivers.ts'
 import { ancestorsOf, isMonorepo } from '../deploy/code/workspace.ts'
 import { PROJECT_FILE, type ProjectFile } from '../deploy/project.ts'
 import { shadowedRoutesAdvice } from '../deploy/shadowed-routes.ts'
-import { readGivenText } from '../option-values.ts'
+import { findOrm } from '../migrate/orms.ts'
+import { readGivenText, textOf } from '../option-values.ts'
 import { FRAMEWORKS, type Layout, PLAIN_SERVER } from './frameworks.ts'
 import { devPortOf, namespaceOf } from './project-files.ts'
 import { readStartScript } from './start-script.ts'
@@ -29,23 +30,6 @@ const ROLE = /^(?:web(?:app|site)?|www|app|site|api|server|backend|frontend)$/
 const SQL_FOLDERS = ['migrations', 'db/migrations', 'database/migrations']
 
 const LOADS_BY_PATTERN = ['@nestjs/core', 'typeorm', 'knex', '@mikro-orm/core', '@fastify/autoload', 'umzug']
-
-const ORMS = [
-  {
-    files: 'drizzle.config.*',
-    sqlite: /dialect\W+(?:sqlite|turso)/,
-    folder: /\bout['"]?:\s*['"`]([^'"`]+)/,
-    usualFolder: 'drizzle',
-    generate: 'npx drizzle-kit generate',
-  },
-  {
-    files: '{prisma.config.*,prisma/**/*.prisma}',
-    sqlite: /provider\W+sqlite/,
-    folder: /\bmigrations:\s*\{[^}]*\bpath:\s*['"`]([^'"`]+)/,
-    usualFolder: 'prisma/migrations',
-    generate: 'npx prisma migrate dev',
-  },
-]
 
 /** Sets up the project at the absolute path `dir`, and returns what to tell the user. */
 export async function initExistingProject(dir: string): Promise<string> {
@@ -177,29 +161,19 @@ function fixedPortIn(code: string): number | undefined {
 }
 
 function findMigrations(dir: string): { migrations?: string; advice: string[] } {
-  for (const { files, sqlite, folder, usualFolder, generate } of ORMS) {
-    const text = textOf(dir, files)
-    if (text === '') continue
-    if (!sqlite.test(text))
-      return {
-        advice: ['Move the schema to SQLite, or keep your database: debros deploy secret set DATABASE_URL'],
-      }
-    const migrations = posix.normalize(folder.exec(text)?.[1] ?? usualFolder)
+  const orm = findOrm(dir)
+  if (orm?.isSqlite === false)
     return {
-      migrations,
-      advice: existsSync(join(dir, migrations)) ? [] : [`Create the first migration: ${generate}`],
+      advice: ['Move the schema to SQLite, or keep your database: debros deploy secret set DATABASE_URL'],
     }
+  if (orm !== undefined) {
+    const advice = existsSync(join(dir, orm.folder)) ? [] : [`Create the first migration: ${orm.generate}`]
+    return { migrations: orm.folder, advice }
   }
   // Only advice: plain files may be for another database, or the app may apply them itself.
   const plain = SQL_FOLDERS.find((folder) => globSync(`${folder}/*.sql`, { cwd: dir }).length > 0)
   const setting = `To apply ${plain}/*.sql when deploying, add "migrations": "${plain}" to ${PROJECT_FILE}`
   return { advice: plain === undefined ? [] : [setting] }
-}
-
-/** The text of all files that match, without lines that are commented out. */
-function textOf(dir: string, glob: string): string {
-  const texts = globSync(glob, { cwd: dir }).map((path) => readGivenText(join(dir, path)))
-  return texts.join('\n').replaceAll(/^\s*\/\/.*/gm, '')
 }
 
 function invalid(message: string): DebrosError {

@@ -7,8 +7,16 @@ export interface SourceTable {
   readonly name: string
   /** The qualified and quoted name. */
   readonly reference: string
-  readonly isPartitioned: boolean
   readonly hasHeirs: boolean
+}
+
+interface Heir {
+  readonly oid: number
+  readonly reference: string
+  /** Whether its rows belong to the ancestor, because no listed table is at or above it. */
+  readonly isOwn: boolean
+  /** The columns that the ancestor lacks. */
+  readonly extraColumns: readonly string[]
 }
 
 export interface SourceColumn {
@@ -41,29 +49,41 @@ export interface SourceIndex {
   readonly definition: string
   readonly isPrimary: boolean
   readonly isUnique: boolean
-  /** Whether it is a valid B-tree or hash index on columns, without a condition. */
-  readonly isPlain: boolean
-  /** Whether it is deferrable, takes NULLs as equal, or has a collation under which different texts are equal. */
-  readonly hasUniqueOptions: boolean
+  /** Whether it is a valid B-tree or hash index. */
+  readonly isUsable: boolean
+  readonly isDeferrable: boolean
+  /** Whether it takes NULLs as equal, or has a collation under which different texts are equal. */
+  readonly isStricter: boolean
+  /** For each key, its column's number, or 0 for an expression. */
   readonly columns: readonly number[]
+  readonly keys: readonly string[]
+  readonly predicate: string | null
+  /** The columns in its expressions and its predicate, and perhaps others of the index. */
+  readonly mentions: readonly number[]
   readonly descending: readonly boolean[]
 }
 
 export interface SourceConstraint {
   readonly table: number
   readonly name: string
+  readonly ownName: string
   readonly definition: string
-  /** The rest is for foreign keys. For other constraints, this is 0. */
+  /** CHECK, a domain's CHECK, NOT NULL that is NOT VALID, foreign key, or exclusion. */
+  readonly kind: 'c' | 'd' | 'n' | 'f' | 'x'
+  /** For the first three kinds. That of a domain calls its column VALUE. */
+  readonly expression: string | null
+  readonly isValid: boolean
+  readonly columns: readonly number[]
+  /** The rest is for foreign keys. */
   readonly parent: number
   readonly parentReference: string
-  readonly columns: readonly number[]
   readonly parentColumns: readonly number[]
   readonly onUpdate: string
   readonly onDelete: string
   readonly isDeferred: boolean
   readonly isDeferrable: boolean
   readonly isFullMatch: boolean
-  /** False if it is NOT VALID, or its action names columns. */
+  /** False if it has a PERIOD, or its action names columns. */
   readonly isPlain: boolean
 }
 
@@ -81,6 +101,14 @@ export interface SourceCatalog {
   readonly others: readonly LeftBehind[]
 }
 
+/** By the letter in `onUpdate` and `onDelete`. */
+export const ACTIONS: Readonly<Record<string, string>> = {
+  r: 'RESTRICT',
+  c: 'CASCADE',
+  n: 'SET NULL',
+  d: 'SET DEFAULT',
+}
+
 const inSchemas = (column: string): string =>
   `${column} IN (SELECT oid FROM pg_namespace WHERE nspname = ANY ($1))`
 const isOwn = (catalog: string, oid: string): string =>
@@ -89,11 +117,28 @@ const isOwn = (catalog: string, oid: string): string =>
 export function readTables(source: PostgresSource, schemas: readonly string[]): Promise<SourceTable[]> {
   return source.rows(
     `SELECT c.oid, nspname AS schema, relname AS name, format('%I.%I', nspname, relname) AS reference,
-      relkind = 'p' AS "isPartitioned", relkind = 'r' AND EXISTS (SELECT FROM pg_inherits WHERE inhparent = c.oid) AS "hasHeirs"
+      relkind = 'r' AND EXISTS (SELECT FROM pg_inherits WHERE inhparent = c.oid) AS "hasHeirs"
     FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
     WHERE nspname = ANY ($1) AND relkind IN ('r', 'p') AND NOT relispartition AND ${isOwn('pg_class', 'c.oid')}
     ORDER BY nspname, relname`,
     schemas,
+  )
+}
+
+export function readHeirs(
+  source: PostgresSource,
+  { oid }: SourceTable,
+  listed: readonly SourceTable[],
+): Promise<Heir[]> {
+  return source.rows(
+    `WITH RECURSIVE heir (oid, own) AS (SELECT $1::oid, true
+      UNION SELECT inhrelid, own AND inhrelid <> ALL ($2) FROM heir JOIN pg_inherits ON inhparent = heir.oid)
+    SELECT oid, oid::regclass::text AS reference, bool_and(own) AS "isOwn",
+      ARRAY(SELECT attname::text FROM pg_attribute WHERE attrelid = heir.oid AND attnum > 0 AND NOT attisdropped
+        EXCEPT SELECT attname::text FROM pg_attribute WHERE attrelid = $1) AS "extraColumns"
+    FROM heir WHERE oid <> $1 GROUP BY oid`,
+    oid,
+    listed.map((table) => table.oid),
   )
 }
 
@@ -112,7 +157,8 @@ SELECT attrelid AS "table", attnum AS number, attname AS name, format_type(attty
   CASE WHEN base.typnamespace = 'pg_catalog'::regnamespace OR NOT ${isOwn('pg_type', 'base.oid')} THEN base.typname ELSE '' END AS base,
   chain.modifier, base.typcategory AS category, base.typsend::regproc::text AS send,
   ARRAY(SELECT enumlabel::text FROM pg_enum WHERE enumtypid = base.oid ORDER BY enumsortorder) AS labels,
-  attnotnull OR chain.required AS "isRequired", attgenerated <> '' AS "isGenerated",
+  attnotnull AND NOT EXISTS (SELECT FROM pg_constraint
+    WHERE conrelid = attrelid AND contype = 'n' AND conkey[1] = attnum AND NOT convalidated) OR chain.required AS "isRequired", attgenerated <> '' AS "isGenerated",
   EXISTS (SELECT FROM pg_collation WHERE oid = attcollation AND NOT collisdeterministic) AS "hasLooseCollation",
   e.expression,
   e.tree !~ '[{](SQLVALUEFUNCTION|COERCEVIAIO)' AND NOT EXISTS (
@@ -141,23 +187,39 @@ const WITH_PARTITIONS =
 const INDEXES = `
 SELECT indrelid AS "table", relname AS name, pg_get_indexdef(indexrelid) AS definition,
   indisprimary AS "isPrimary", indisunique AS "isUnique",
-  amname IN ('btree', 'hash') AND indisvalid AND indpred IS NULL AND indexprs IS NULL AS "isPlain",
-  NOT indimmediate OR coalesce((to_jsonb(i) ->> 'indnullsnotdistinct')::boolean, false)
-    OR indisunique AND EXISTS (SELECT FROM pg_collation WHERE oid = ANY (indcollation) AND NOT collisdeterministic) AS "hasUniqueOptions",
+  amname IN ('btree', 'hash') AND indisvalid AS "isUsable", NOT indimmediate AS "isDeferrable",
+  indisunique AND (coalesce((to_jsonb(i) ->> 'indnullsnotdistinct')::boolean, false) AND (indexprs IS NOT NULL
+      OR EXISTS (SELECT FROM pg_attribute WHERE attrelid = indrelid AND attnum = ANY (indkey) AND NOT attnotnull))
+    OR EXISTS (SELECT FROM pg_collation WHERE oid = ANY (indcollation) AND NOT collisdeterministic)) AS "isStricter",
+  ARRAY(SELECT pg_get_indexdef(indexrelid, k, false) FROM generate_series(1, indnkeyatts) k) AS keys,
+  pg_get_expr(indpred, indrelid) AS predicate,
+  ARRAY(SELECT refobjsubid FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = indexrelid
+    AND refclassid = 'pg_class'::regclass AND refobjid = indrelid) AS mentions,
   ARRAY(SELECT indkey[k]::int FROM generate_series(0, indnkeyatts - 1) k) AS columns,
   ARRAY(SELECT indoption[k] & 1 = 1 FROM generate_series(0, indnkeyatts - 1) k) AS descending
 FROM pg_index i JOIN pg_class c ON c.oid = indexrelid JOIN pg_am am ON am.oid = relam
 WHERE indrelid IN ${WITH_PARTITIONS} AND NOT relispartition AND NOT indisexclusion ORDER BY relname`
 const CONSTRAINTS = `
-SELECT conrelid AS "table", format('%s on %s', conname, conrelid::regclass) AS name,
-  format('ALTER TABLE %s ADD CONSTRAINT %I %s', conrelid::regclass, conname, pg_get_constraintdef(c.oid)) AS definition,
-  confrelid AS parent, confrelid::regclass::text AS "parentReference", conkey::int[] AS columns, confkey::int[] AS "parentColumns",
+WITH RECURSIVE typed ("table", number, type) AS (
+  SELECT attrelid, attnum, atttypid FROM pg_attribute WHERE attrelid = ANY ($1) AND attnum > 0 AND NOT attisdropped
+  UNION ALL SELECT "table", number, typbasetype FROM typed JOIN pg_type t ON t.oid = type AND typtype = 'd')
+SELECT coalesce("table", conrelid) AS "table", conname AS "ownName",
+  format('%s on %s', conname, coalesce("table", conrelid)::regclass) AS name,
+  format('ALTER %s ADD CONSTRAINT %I %s', CASE contypid WHEN 0 THEN 'TABLE ' || conrelid::regclass ELSE 'DOMAIN ' || contypid::regtype END,
+    conname, pg_get_constraintdef(c.oid)) AS definition,
+  CASE WHEN contypid <> 0 THEN 'd' WHEN contype IN ('c', 'n', 'f') THEN contype::text ELSE 'x' END AS kind,
+  CASE contype WHEN 'n' THEN (SELECT format('%I IS NOT NULL', attname) FROM pg_attribute WHERE attrelid = conrelid AND attnum = conkey[1])
+    ELSE pg_get_expr(conbin, conrelid) END AS expression,
+  convalidated AS "isValid", coalesce(conkey, array_remove(ARRAY[number], NULL))::int[] AS columns,
+  confrelid AS parent, confrelid::regclass::text AS "parentReference", confkey::int[] AS "parentColumns",
   confupdtype AS "onUpdate", confdeltype AS "onDelete", condeferred AS "isDeferred", condeferrable AS "isDeferrable",
   confmatchtype = 'f' AND cardinality(conkey) > 1 AS "isFullMatch",
-  convalidated AND to_jsonb(c) ->> 'confdelsetcols' IS NULL AS "isPlain"
-FROM pg_constraint c WHERE conrelid IN ${WITH_PARTITIONS} AND conparentid = 0
-  AND (contype IN ('f', 'c') OR conindid IN (SELECT indexrelid FROM pg_index WHERE indisexclusion))
-  AND (conislocal OR conrelid = ANY ($1)) ORDER BY conname`
+  to_jsonb(c) ->> 'confdelsetcols' IS NULL AND to_jsonb(c) ->> 'conperiod' IS DISTINCT FROM 'true' AS "isPlain"
+FROM pg_constraint c LEFT JOIN typed ON type = contypid AND contype = 'c'
+WHERE type IS NOT NULL OR conrelid IN ${WITH_PARTITIONS} AND conparentid = 0 AND (conislocal OR conrelid = ANY ($1))
+  AND to_jsonb(c) ->> 'conenforced' IS DISTINCT FROM 'false'
+  AND (contype IN ('f', 'c') OR contype = 'n' AND NOT convalidated OR conindid IN (SELECT indexrelid FROM pg_index WHERE indisexclusion))
+ORDER BY conname`
 
 const OTHERS = `
 SELECT CASE relkind WHEN 'v' THEN 'view' ELSE 'materialized view' END AS kind, c.oid::regclass::text AS name,
@@ -183,6 +245,7 @@ UNION ALL SELECT 'rule', format('%s on %I.%I', rulename, schemaname, tablename),
 UNION ALL SELECT 'constraint', format('%s on %s', conname, contypid::regtype),
   format('ALTER DOMAIN %s ADD CONSTRAINT %I %s', contypid::regtype, conname, pg_get_constraintdef(oid))
 FROM pg_constraint WHERE contypid <> 0 AND contype = 'c' AND connamespace <> 'information_schema'::regnamespace
+  AND NOT EXISTS (SELECT FROM pg_attribute JOIN pg_class c ON c.oid = attrelid WHERE atttypid = contypid AND relkind IN ('r', 'p'))
 UNION ALL SELECT 'sequence', format('%I.%I', schemaname, sequencename),
   format('CREATE SEQUENCE %I.%I INCREMENT %s', schemaname, sequencename, increment_by)
     || coalesce(' START ' || last_value::numeric + increment_by, '')

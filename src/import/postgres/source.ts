@@ -119,6 +119,11 @@ export class PostgresSource implements AsyncDisposable {
     ).rows
   }
 
+  async count(from: string, condition: string): Promise<number> {
+    const [row] = await this.rows<{ count: string }>(`SELECT count(*) FROM ${from} WHERE ${condition}`)
+    return Number(row?.count)
+  }
+
   /** The one value of a query, or undefined if the query fails. The snapshot stays usable. */
   async tryValue(text: string): Promise<string | null | undefined> {
     await this.rows('SAVEPOINT attempt')

@@ -1,0 +1,78 @@
+/** Translated values, and how their units are reconciled. */
+import { quoteString } from '../../sql/portable/index.ts'
+import type { Kind } from './mapping.ts'
+
+export interface Term {
+  readonly sql: string
+  readonly kind: Kind | 'null'
+  /** An integer counts units of 10^-scale. */
+  readonly scale?: number | undefined
+  /** The form of a time. */
+  readonly form?: string | undefined
+  /** Whether it is `numeric` in PostgreSQL, and so prints with its own number of decimals. */
+  readonly isDecimal?: boolean | undefined
+  /** A real that stands for another type, so that arithmetic on it would differ. */
+  readonly isRounded?: boolean | undefined
+  /** A constant number, as it was written. */
+  readonly literal?: string
+}
+
+export class Untranslatable extends Error {}
+
+export function untranslatable(): never {
+  throw new Untranslatable()
+}
+
+const DIGITS_MAX = 18
+
+/** `type` is the name of a built-in type, or else qualified. */
+export function constant(text: string, type: string): Term {
+  const sql = quoteString(text)
+  if (type === 'text' || type === 'varchar') return { sql, kind: 'text' }
+  if (type === 'bpchar') return { sql, kind: 'padded' }
+  if (type === 'uuid' || type.includes('.')) return { sql, kind: 'label' }
+  if (type === 'date' && /^\d{4}-\d\d-\d\d$/.test(text)) return { sql, kind: 'time', form: 'date' }
+  const [, day, clock, micros = ''] = /^(\d{4}-\d\d-\d\d) ([\d:]{8})(?:\.(\d+))?(?:\+00)?$/.exec(text) ?? []
+  if (type.startsWith('timestamp') && day)
+    return { sql: `'${day}T${clock}.${micros.padEnd(6, '0')}Z'`, kind: 'time', form: 'iso8601-us' }
+  const [, whole, fraction = ''] = /^(-?\d+)(?:\.(\d*?)0*)?$/.exec(text) ?? []
+  if (whole === undefined || whole.length + fraction.length > DIGITS_MAX) return untranslatable()
+  if (type === 'float8') return { sql: `CAST(${text} AS REAL)`, kind: 'real' }
+  if (!/^(?:int[248]|numeric)$/.test(type)) return untranslatable()
+  const isDecimal = type === 'numeric'
+  return {
+    sql: `${BigInt(whole + fraction)}`,
+    kind: 'integer',
+    scale: fraction.length,
+    literal: text,
+    isDecimal,
+  }
+}
+
+/** Rounds half away from zero, as PostgreSQL does. */
+export function rescaled(term: Term, scale: number): Term {
+  const { sql, scale: own = 0, literal, isDecimal } = term
+  if (own === scale) return term
+  if (Math.abs(own - scale) > DIGITS_MAX) return untranslatable()
+  const factor = 10n ** BigInt(Math.abs(own - scale))
+  const up = literal === undefined ? `(${sql} * ${factor})` : `${BigInt(sql) * factor}`
+  const down = `((${sql} + sign(${sql}) * ${factor / 2n}) / ${factor})`
+  return { sql: own < scale ? up : down, kind: 'integer', scale, isDecimal }
+}
+
+/** Brings terms that are to be compared, added or chosen among to one unit. */
+export function unify(terms: readonly Term[]): Term[] {
+  const known = terms.filter(({ kind }) => kind !== 'null')
+  const hasReal = known.some(({ kind }) => kind === 'real')
+  const scale = Math.max(...known.map((term) => term.scale ?? 0))
+  return terms.map((term) => {
+    if (term.kind === 'null') return term
+    if (term.kind === 'integer' && hasReal)
+      return { sql: term.literal ?? (term.scale ? untranslatable() : term.sql), kind: 'real' }
+    const fits = ({ kind, form }: Term): boolean =>
+      (kind === term.kind && (kind !== 'time' || form === term.form)) ||
+      (kind === 'integer' && term.kind === 'real')
+    if (term.kind === 'other' || !known.every(fits)) return untranslatable()
+    return term.kind === 'integer' ? rescaled(term, scale) : term
+  })
+}

@@ -1,0 +1,1 @@
+export default { dialect: 'turso', schema: './schema.ts', casing: 'snake_case' }
