@@ -26,7 +26,7 @@ export {
 export { errorOfAttempt, isRejection, OUTCOME_HEADER, REJECTED_OUTCOME, withChosenId } from './chosen-ids.ts'
 export { ChunkReader } from './chunk-reader.ts'
 export { Counters } from './counters.ts'
-export { decodeKeyFile, decodeText, utf16Of } from './decode-text.ts'
+export { decodeChunks, decodeKeyFile, decoderFor, decodeText } from './decode-text.ts'
 export { formatDuration, parseDuration, TIMER_MS_MAX, timerMs } from './duration.ts'
 export { embeddedFile, isSingleExecutable } from './embedded-file.ts'
 export {

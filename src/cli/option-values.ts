@@ -54,7 +54,12 @@ export function readGivenFile(file: string): Buffer {
 
 /** Reads a key, password or certificate file. Throws `CONFIG_INVALID` if it cannot be read. */
 export function readGivenText(file: string): string {
-  return decodeKeyFile(readGivenFile(file))
+  const bytes = readGivenFile(file)
+  try {
+    return decodeKeyFile(bytes)
+  } catch (cause) {
+    throw new DebrosError('CONFIG_INVALID', `cannot read ${file}: ${errorMessage(cause)}`, { cause })
+  }
 }
 
 /** The maximum input size, so that an endless stream cannot exhaust memory. The nodes' own size limits are far lower. */

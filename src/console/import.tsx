@@ -32,7 +32,22 @@ const CHUNK_BYTES = 256 * 1024
 
 type Format = Omit<ImportOptions, 'columns'>
 
-const ENCODINGS = ['utf-8', 'windows-1250', 'windows-1251', 'windows-1252', 'macintosh', 'shift_jis', 'gbk']
+const ENCODINGS = [
+  'utf-16le',
+  'utf-16be',
+  'windows-1250',
+  'windows-1251',
+  'windows-1252',
+  'windows-1253',
+  'windows-1254',
+  'windows-1257',
+  'iso-8859-2',
+  'macintosh',
+  'big5',
+  'euc-kr',
+  'shift_jis',
+  'gbk',
+]
 
 const LABELS = {
   null: 'NULL in text',
@@ -101,6 +116,12 @@ function ImportDialog({
   const isReady =
     plan !== undefined && !isChecking && !error && (plan.doubts.length === 0 || accepted === plan)
 
+  const [areOptionsOpen, setOptionsOpen] = useState(false)
+  useEffect(() => {
+    const reasons = [error, ...(plan?.doubts ?? [])].join()
+    if (Object.values(LABELS).some((label) => reasons.includes(`"${label}`))) setOptionsOpen(true)
+  }, [error, plan])
+
   const change = (changed: Format): void => {
     setFormat({ ...format, ...changed })
     setProblem(undefined)
@@ -128,7 +149,7 @@ function ImportDialog({
         existing ? await rowsOf(connection, sql) : [],
       )
       const { rows, caveats } = importSummary(target, plan.count, await write(target, statements))
-      say(`Imported ${rows}${plan.assumedEncoding ? `, read as ${plan.assumedEncoding}` : ''}${caveats}`)
+      say(`Imported ${rows}${caveats}`)
       done(isClosed() ? undefined : name.trim())
       close()
     } catch (error) {
@@ -183,7 +204,7 @@ function ImportDialog({
               </button>
             </p>
           )}
-          <details>
+          <details open={areOptionsOpen} onToggle={({ currentTarget }) => setOptionsOpen(currentTarget.open)}>
             <summary>Options</summary>
             <div class="pairs">
               <Field label={LABELS.skip}>

@@ -5,7 +5,7 @@
  */
 import { planCsvImport } from './csv/plan.ts'
 import type { CsvParse } from './csv/rows.ts'
-import { encodingOf, type FileBytes, textsOf } from './encoding.ts'
+import { checkNotWorkbook, type FileBytes, textsOf } from './encoding.ts'
 import { asFlag, Findings } from './findings.ts'
 import { planJsonImport } from './json/plan.ts'
 import { isJson, jsonRecords } from './json/records.ts'
@@ -21,10 +21,8 @@ export async function planImport(
 ): Promise<ImportPlan> {
   const ofFile = new Findings()
   const { option = asFlag } = options
-  const encoding = options.encoding ?? (await encodingOf(bytes, ofFile, option))
-  const assumedEncoding =
-    options.encoding === undefined && encoding === 'windows-1252' ? 'Windows-1252' : undefined
-  const texts = (): AsyncGenerator<string> => textsOf(bytes, encoding, { option })
+  await checkNotWorkbook(bytes)
+  const texts = (): AsyncGenerator<string> => textsOf(bytes, options.encoding, option)
   let sample = ''
   for await (const text of texts()) {
     sample += text.slice(0, SAMPLE_CHARS)
@@ -35,5 +33,5 @@ export async function planImport(
       ? await planJsonImport(() => jsonRecords(texts()), options)
       : await planCsvImport({ texts, sample }, parse, options, ofFile)
   const [notes, doubts] = [ofFile.messages('note'), ofFile.messages('doubt')]
-  return { ...plan, assumedEncoding, notes: [...notes, ...plan.notes], doubts: [...doubts, ...plan.doubts] }
+  return { ...plan, notes: [...notes, ...plan.notes], doubts: [...doubts, ...plan.doubts] }
 }

@@ -20,7 +20,7 @@ export interface ImportLayout {
 export interface ImportOptions extends HeaderOptions, ValueOptions {
   /** The field separator. @default detected */
   readonly separator?: string | undefined
-  /** The character encoding. @default UTF-8, UTF-16 or Windows-1252, as detected */
+  /** The encoding of a file without a byte-order mark. @default utf-8 */
   readonly encoding?: string | undefined
 }
 
@@ -28,8 +28,6 @@ export interface ImportPlan extends ImportLayout {
   /** Whether the table has to be created. */
   readonly isNew: boolean
   readonly separator: string
-  /** The encoding, if it is only a guess. */
-  readonly assumedEncoding: string | undefined
   readonly count: number
   readonly preview: readonly ImportedRow[]
   readonly notes: readonly string[]

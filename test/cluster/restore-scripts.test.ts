@@ -12,7 +12,6 @@ const ENCODINGS: Record<string, (text: string) => Buffer> = {
   'UTF-8 with a mark': (text) => Buffer.from(`\ufeff${text}`),
   'UTF-16LE': (text) => Buffer.from(`\ufeff${text}`, 'utf16le'),
   'UTF-16BE': (text) => Buffer.from(`\ufeff${text}`, 'utf16le').swap16(),
-  'UTF-16 without a mark': (text) => Buffer.from(text, 'utf16le'),
 }
 const VALUE = 'żółw\r--\npragma_optimize'
 const LINES = [
@@ -98,6 +97,13 @@ test.each([
 test('a dump with a value that is not UTF-8 is rejected with a way out', async () => {
   const dump = Buffer.from("CREATE TABLE t (a); INSERT INTO t VALUES ('\xe9');", 'latin1')
   expect((await restore(dump)).error).toContain('import the SQLite file (.db) instead')
+})
+
+test('a dump in UTF-16 without a mark is rejected, and replaces nothing', async () => {
+  await rows('CREATE TABLE old (a)')
+  const { code, error } = await restore(Buffer.from(LINES.join('\n'), 'utf16le'), '--replace')
+  expect([code, error]).toEqual([1, expect.stringContaining('UTF-16 without a byte-order mark')])
+  expect(await rows('SELECT name FROM sqlite_schema')).toEqual([['old']])
 })
 
 test('a dump that begins with a long comment replaces the database', async () => {

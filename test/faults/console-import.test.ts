@@ -59,6 +59,8 @@ test('console - imports a CSV file as the shell does, or says what is wrong with
   await choose('name,price\nTea,1\n"Rum,2\n', 'prices')
   await page.getByText('line 3 has a quote that does not end').waitFor()
   await choose(Buffer.from('Name;Unit price;Gone\r\nThé;12,50;TRUE\r\n<b>Rum</b>;n/a;f\r\n', 'latin1'))
+  await page.getByText(/line 2 is not UTF-8.*"Encoding: windows-1252"/).waitFor()
+  await page.getByLabel('Encoding').selectOption('windows-1252')
   await page.getByText('"Unit price" → price, "Gone" → (left out)').waitFor()
   await page.getByLabel('Accept the warnings').check()
   if (process.env.SCREENSHOTS) await page.screenshot({ path: `${process.env.SCREENSHOTS}/import.png` })
@@ -69,7 +71,7 @@ test('console - imports a CSV file as the shell does, or says what is wrong with
   expect(await submit.isDisabled(), 'consent holds only for the rows that were shown').toBe(true)
   await page.getByLabel('Accept the warnings').check()
   await submit.click()
-  await page.getByText('Imported 2 rows, read as Windows-1252').waitFor()
+  await page.getByText('Imported 2 rows').waitFor()
   expect(await sql('SELECT name, price FROM prices WHERE sold')).toEqual([['Thé', 12.5]])
 
   await page.getByRole('button', { name: 'Import CSV' }).click()

@@ -154,9 +154,11 @@ async function googleClient(credentialsPath: string, { http, https }: Agents): P
 }
 
 async function readAccount(path: string): Promise<{ email: string; key: string; tokenUrl: string }> {
-  const text = await readFile(path).then(decodeKeyFile, (error) => {
-    throw new Error(`the key of the service account cannot be read: ${errorMessage(error)}`)
-  })
+  const text = await readFile(path)
+    .then(decodeKeyFile)
+    .catch((error) => {
+      throw new Error(`the key of the service account cannot be read: ${errorMessage(error)}`)
+    })
   const { client_email: email, private_key: key, token_uri: tokenUrl = TOKEN_URL } = objectOf(text)
   if (typeof email !== 'string' || typeof key !== 'string' || !URL.canParse(String(tokenUrl)))
     throw new Error(`${path} is not the key of a service account: it needs client_email and private_key`)

@@ -5,7 +5,7 @@ import { open, stat } from 'node:fs/promises'
 import { pipeline, Readable } from 'node:stream'
 import { createGunzip } from 'node:zlib'
 import { isBackup } from '../../backup/format/index.ts'
-import { DebrosError, parseJson } from '../../base/index.ts'
+import { DebrosError, decoderFor, parseJson } from '../../base/index.ts'
 import { POSTGRES_DUMP, USE_IMPORT } from '../../import/index.ts'
 import {
   keepingSettings,
@@ -187,7 +187,6 @@ interface Upload {
   readonly kind: 'sqlite' | 'sql'
   readonly isZipped: boolean
   /** The first bytes, after decompression. */
-  readonly beginning: Uint8Array
   /** Size in bytes of the file, or of the database with its write-ahead log applied. */
   readonly size: number
   chunks(): AsyncIterable<Buffer>
@@ -207,7 +206,7 @@ async function openUpload(path: string): Promise<Upload> {
     )
   if (beginning.length === 0) throw new DebrosError('SHELL_FILE_INVALID', `${path} is empty`)
   const kind = isSqliteFile(beginning) ? 'sqlite' : 'sql'
-  if (kind === 'sql' && POSTGRES_DUMP.test(beginning.toString('latin1')))
+  if (kind === 'sql' && POSTGRES_DUMP.test(decoderFor(beginning).decode(beginning)))
     throw new DebrosError(
       'SHELL_FILE_INVALID',
       `${path} is a PostgreSQL dump, whose values would change. ${USE_IMPORT}`,
@@ -217,12 +216,12 @@ async function openUpload(path: string): Promise<Upload> {
   const size = database?.size ?? (await stat(path)).size
   const chunks = (): AsyncIterable<Buffer> =>
     database?.chunks() ?? createReadStream(path, { highWaterMark: 256 * 1024 })
-  return { kind, isZipped: zipped, beginning, size, chunks }
+  return { kind, isZipped: zipped, size, chunks }
 }
 
 /** Streams the file as a request body. A gzipped file is decompressed, because servers do not accept gzip. */
 async function* bodyOf(
-  { beginning, chunks, isZipped, kind, size }: Upload,
+  { chunks, isZipped, kind, size }: Upload,
   { prefix = '', suffix = '' }: SendOptions,
   showProgress: Transfer['showProgress'],
 ): AsyncGenerator<Uint8Array, void, undefined> {
@@ -233,7 +232,7 @@ async function* bodyOf(
   const content = isZipped
     ? (unpacked(Readable.from(counted, { objectMode: false })) as AsyncIterable<Buffer>)
     : counted
-  yield* kind === 'sql' ? scriptBytes(beginning, content) : content
+  yield* kind === 'sql' ? scriptBytes(content) : content
   if (suffix !== '') yield Buffer.from(suffix)
 }
 

@@ -74,7 +74,7 @@ export function addImportCommand({ program, io, finish }: CommandContext): void 
       ]),
     )
     .option('--skip <rows>', 'CSV: how many rows to skip, the header included')
-    .option('--encoding <name>', 'file: the encoding, which is otherwise detected')
+    .option('--encoding <name>', 'file: the encoding, unless it is UTF-8 or has a byte-order mark')
     .addHelpText('after', HELP)
   withApi(command).action(async (source: string, options: ImportOptions) => {
     const isPostgres = /^postgres(?:ql)?:/.test(source)

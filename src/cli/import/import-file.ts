@@ -1,8 +1,8 @@
 /** Imports a CSV or JSON file for `debros import`. */
 import { createReadStream } from 'node:fs'
 import { stat } from 'node:fs/promises'
-import { text } from 'node:stream/consumers'
-import { DebrosError } from '../../base/index.ts'
+import { buffer } from 'node:stream/consumers'
+import { DebrosError, decoderFor } from '../../base/index.ts'
 import { POSTGRES_DUMP, USE_IMPORT } from '../../import/index.ts'
 import type { BackupCall } from '../backup/backup-call.ts'
 import type { Io } from '../io.ts'
@@ -11,13 +11,14 @@ import { type ImportCommand, importTable } from './import-table.ts'
 
 /** A dump would otherwise pass as CSV with one column and the separator `;`. */
 const DATABASE =
-  /^\ufeff?(?:SQLite format 3|(?:\s|--.*\n|\/\*.*?\*\/)*(?:PRAGMA \w+ ?=|BEGIN(?: TRANSACTION)?;|(?:CREATE|DROP) TABLE |INSERT INTO ))/
+  /^(?:SQLite format 3|(?:\s|--.*\n|\/\*.*?\*\/)*(?:PRAGMA \w+ ?=|BEGIN(?: TRANSACTION)?;|(?:CREATE|DROP) TABLE |INSERT INTO ))/
 const START_BYTES = 4_096
 
 async function checkIsRows(path: string): Promise<void> {
   const invalid = (why: string): DebrosError => new DebrosError('SHELL_FILE_INVALID', `${path} ${why}`)
   if (!(await stat(path)).isFile()) throw invalid('must be a regular file, because it is read more than once')
-  const beginning = await text(createReadStream(path, { end: START_BYTES }))
+  const start = await buffer(createReadStream(path, { end: START_BYTES }))
+  const beginning = decoderFor(start).decode(start)
   if (POSTGRES_DUMP.test(beginning)) throw invalid(`is a PostgreSQL dump. ${USE_IMPORT}`)
   if (DATABASE.test(beginning) || /\.sql(?:\.gz)?$/i.test(path))
     throw invalid('is a database or its dump, not CSV or JSON. Use "debros restore"')
@@ -36,7 +37,6 @@ export async function importFile(
     printLine: io.out,
     remark: io.out,
     explain: io.error,
-    warn: io.error,
     reportSqlError: (message, place) => io.error(`Error: ${message} (${place ?? command.path})`),
   })
 }

@@ -44,8 +44,6 @@ export interface ImportOutput {
   remark(text: string): unknown
   /** For notes, which scripts for rqlite do not get. */
   explain(text: string): unknown
-  /** For notes that everybody must see. */
-  warn(text: string): unknown
   reportSqlError(message: string, place: string | undefined): unknown
 }
 
@@ -76,12 +74,10 @@ export async function importTable(
   if ('message' in written) {
     await output.reportSqlError(written.message, written.place)
     await output.explain(written.consequence)
-    if (plan.assumedEncoding) await output.warn(`the file was read as ${plan.assumedEncoding}`)
     return false
   }
   await output.remark(describe(job, written))
-  for (const note of [...plan.doubts, ...plan.notes])
-    await (plan.assumedEncoding ? output.warn(note) : output.explain(note))
+  for (const note of [...plan.doubts, ...plan.notes]) await output.explain(note)
   return true
 }
 
@@ -177,12 +173,11 @@ function previewOf({ header, targets, preview }: ImportPlan): string {
 }
 
 function describe({ command: { table, isDryRun }, plan, target }: ImportJob, { inserted }: Written): string {
-  const { count, isNew, targets, separator, assumedEncoding } = plan
+  const { count, isNew, targets, separator } = plan
   const { length } = targets.filter(Boolean)
   const into = isNew ? `the new table ${table}, with ${length} ${length === 1 ? 'column' : 'columns'}` : table
   const how = separator === ',' ? '' : `, separated by ${separator === '\t' ? 'tabs' : separator}`
   const verb = isDryRun ? 'would be imported' : 'imported'
-  const read = assumedEncoding ? `, read as ${assumedEncoding}` : ''
   const { rows, caveats } = importSummary(target, count, inserted)
-  return `${rows} ${verb} into ${into}${how}${read}${caveats}`
+  return `${rows} ${verb} into ${into}${how}${caveats}`
 }

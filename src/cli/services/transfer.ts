@@ -1,7 +1,7 @@
 /** Keys and values as lines of JSON: `{"key":"a","value":"b"}`, with `"ttlMs":1000` if the key expires. */
 import { createReadStream } from 'node:fs'
 import { bytesFromJson, bytesToJson } from '../../backup/format/index.ts'
-import { DebrosError, errorMessage } from '../../base/index.ts'
+import { DebrosError, decodeChunks, errorMessage } from '../../base/index.ts'
 import type { NetworkOperation, NetworkReadOptions, NetworkStorage } from '../../client/index.ts'
 import type { CommandCall } from '../connect/client-command.ts'
 import { formatCount } from '../io.ts'
@@ -94,7 +94,9 @@ export async function importEntries(
 async function* putsOf(input: AsyncIterable<Buffer>): AsyncGenerator<NetworkOperation | undefined> {
   let rest = ''
   let number = 0
-  for await (const chunk of textOf(input)) {
+  const undecodable = (what: string): DebrosError =>
+    new DebrosError('INPUT_INVALID', `line ${number + 1} ${what}: convert it with iconv`)
+  for await (const chunk of decodeChunks(input, undecodable)) {
     const lines = (rest + chunk).split('\n')
     rest = lines.pop() ?? ''
     for (const line of lines) {
@@ -113,18 +115,6 @@ async function* chunksOf(file: string): AsyncGenerator<Buffer> {
     yield* createReadStream(file) as AsyncIterable<Buffer>
   } catch (cause) {
     throw new DebrosError('CONFIG_INVALID', `cannot read ${file}: ${errorMessage(cause)}`, { cause })
-  }
-}
-
-/** Decodes the input as UTF-8. Rejects with `INPUT_INVALID` if it has invalid bytes. */
-async function* textOf(input: AsyncIterable<Buffer>): AsyncGenerator<string> {
-  const decoder = new TextDecoder('utf-8', { fatal: true })
-  for await (const chunk of input) {
-    try {
-      yield decoder.decode(chunk, { stream: true })
-    } catch (cause) {
-      throw new DebrosError('INPUT_INVALID', 'the input is not UTF-8: convert it with iconv', { cause })
-    }
   }
 }
 

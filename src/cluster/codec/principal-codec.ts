@@ -15,7 +15,7 @@ import {
   type Right,
   type UserPrincipal,
 } from '../../api/access/index.ts'
-import { assertNever, decodeText } from '../../base/index.ts'
+import { assertNever } from '../../base/index.ts'
 import { decodeFrame, type Need as WireNeed, Principal as WirePrincipal } from '../../wire/index.ts'
 
 /** The fields that every forwarded message has. */
@@ -88,7 +88,7 @@ function needFromWire({ right, kind, namespace, name }: WireNeed): Need {
     namespace,
     key: name,
     prefix: name,
-    topic: kind === 'topic' ? decodeText(name) : '',
+    topic: kind === 'topic' ? new TextDecoder().decode(name) : '',
   }
   return { right: right as Right, resource: resource as Resource } // trusted, because a member encoded them
 }

@@ -16,15 +16,13 @@ interface CsvText {
   readonly sample: string
 }
 
-type CsvPlan = Omit<ImportPlan, 'assumedEncoding'>
-
 /** Findings about the whole file go to `ofFile`. The plan has those about its rows. */
 export async function planCsvImport(
   file: CsvText,
   parse: CsvParse,
   options: ImportOptions,
   ofFile: Findings,
-): Promise<CsvPlan> {
+): Promise<ImportPlan> {
   const { option = asFlag } = options
   const { from, hasExactQuotes, separator, read } = await openCsv(file, parse, options, ofFile)
   const first: NumberedRow[] = []
@@ -40,7 +38,6 @@ export async function planCsvImport(
   async function* rows(findings?: Findings): AsyncGenerator<ImportedRow> {
     for await (const row of read(findings)) {
       const { line, fields, quoted } = row
-      if (fields.some((text) => text.includes('\0'))) throw invalidCsv(`line ${line} has a NUL character`)
       if (line <= (layout.header?.line ?? 0)) continue
       checkShape(row, layout, from === 'console' ? undefined : findings, option)
       if (separator === '\t' && fields.some((text) => text.includes('\t') && /[\r\n]/.test(text)))
@@ -52,7 +49,7 @@ export async function planCsvImport(
       yield { line, values }
     }
   }
-  const survey = async (): Promise<CsvPlan> => {
+  const survey = async (): Promise<ImportPlan> => {
     const ofRows = new Findings()
     const preview: ImportedRow[] = []
     let count = 0

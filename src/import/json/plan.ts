@@ -19,7 +19,7 @@ type Kind = 'integer' | 'wide' | 'real' | 'text'
 export async function planJsonImport(
   records: () => AsyncIterable<JsonRecord>,
   options: ImportOptions,
-): Promise<Omit<ImportPlan, 'assumedEncoding'>> {
+): Promise<ImportPlan> {
   const { columns, into, option = asFlag } = options
   const forCsv = (['skip', 'nullText', 'decimal', 'from'] as const).find(
     (name) => options[name] !== undefined,

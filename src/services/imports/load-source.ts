@@ -4,7 +4,7 @@
 import { pipeline, Readable } from 'node:stream'
 import { createGunzip } from 'node:zlib'
 import { DebrosError, errorMessage } from '../../base/index.ts'
-import { noText, scriptBytes } from '../../sql/portable/index.ts'
+import { scriptBytes } from '../../sql/portable/index.ts'
 
 /** The size of the chunks in which an import is replicated. */
 export const LOAD_PIECE_BYTES = 1024 * 1024
@@ -31,7 +31,7 @@ export async function openLoadSource(
     begun = await peek(unpacked(begun.chunks))
   const { start } = begun
   const isFile = start.length > FILE_START.length && start.subarray(0, FILE_START.length).equals(FILE_START)
-  const chunks = isFile ? begun.chunks : scriptBytes(start, begun.chunks)
+  const chunks = isFile ? begun.chunks : scriptBytes(begun.chunks)
   return { kind: isFile ? 'file' : 'text', start, chunks: bounded(chunks, bytesMax) }
 }
 
@@ -102,26 +102,6 @@ async function* bounded(chunks: AsyncIterable<Uint8Array>, bytesMax: number): As
     }
     yield chunk
   }
-}
-
-/**
- * Regroups text into chunks of the size used for replication, even if the input chunks are tiny. Rejects with
- * `LOAD_INVALID` if the text is not UTF-8.
- */
-export async function* textPieces(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, undefined> {
-  const decoder = new TextDecoder('utf-8', { fatal: true })
-  const check = (piece?: Uint8Array): void => {
-    try {
-      decoder.decode(piece, { stream: piece !== undefined })
-    } catch {
-      throw noText()
-    }
-  }
-  for await (const piece of inPieces(chunks, LOAD_PIECE_BYTES)) {
-    check(piece)
-    yield piece
-  }
-  check()
 }
 
 /** Rechunks a byte stream into chunks of `size` bytes. The last chunk may be shorter or empty. */

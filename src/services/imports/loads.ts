@@ -23,7 +23,7 @@ import {
   principalIn,
 } from '../../cluster/index.ts'
 import { encodeBranch, isPlainText, type SqlScratch } from '../../sql/index.ts'
-import { inPieces, LOAD_PIECE_BYTES, openLoadSource, textPieces } from './load-source.ts'
+import { inPieces, LOAD_PIECE_BYTES, openLoadSource } from './load-source.ts'
 import type { LoadSteps, Step } from './load-steps.ts'
 import type { Scratches } from './scratches.ts'
 
@@ -144,7 +144,7 @@ export class Loads {
    * inspected, and rewritten if necessary, in a scratch database's thread.
    */
   async #loadText(load: Load, chunks: AsyncIterable<Uint8Array>): Promise<DatabaseResponse> {
-    const pieces = textPieces(chunks)
+    const pieces = inPieces(chunks, LOAD_PIECE_BYTES)
     const first = (await pieces.next()).value ?? new Uint8Array(0)
     if (first.length === 0) return { results: [], raftIndex: undefined, servedBy: this.#servedBy() }
     const second = await pieces.next()

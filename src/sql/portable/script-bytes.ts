@@ -2,24 +2,22 @@
  * Converts a SQL script, as editors save it, to what SQLite reads: UTF-8 whose comments end where its lines do. Nodes
  * do this before they log an import. The CLI does it too, because it checks the script and adds statements of its own.
  */
-import { DebrosError, utf16Of } from '../../base/index.ts'
+import { DebrosError, decodeChunks } from '../../base/index.ts'
 import { quoteCloser } from './scanner.ts'
 
 type Chunks = AsyncIterable<Uint8Array>
 
 const [LINE_FEED, RETURN, STAR, DASH, SLASH] = [10, 13, 42, 45, 47]
 
-/** `start` holds the script's first bytes, which `chunks` includes. Iteration throws `LOAD_INVALID` for invalid UTF-16. */
-export function scriptBytes(start: Uint8Array, chunks: Chunks): Chunks {
-  const hasMark = start[0] === 0xef && start[1] === 0xbb && start[2] === 0xbf
-  const encoding = hasMark ? 'utf-8' : utf16Of(start)
-  return withLineFeedEnds(encoding === undefined ? chunks : transcoded(chunks, encoding))
+/** Iteration throws `LOAD_INVALID` for bytes that are not text. */
+export function scriptBytes(chunks: Chunks): Chunks {
+  return withLineFeedEnds(inUtf8(chunks))
 }
 
-export function noText(): DebrosError {
+function noText(what: string): DebrosError {
   return new DebrosError(
     'LOAD_INVALID',
-    'neither a SQLite file nor SQL text in UTF-8; if a dump has values that are not UTF-8, import the SQLite file (.db) instead',
+    `neither a SQLite file nor SQL text in UTF-8: it ${what}. Convert it with iconv; if a dump has values that are not UTF-8, import the SQLite file (.db) instead`,
   )
 }
 
@@ -31,17 +29,9 @@ function mixedLineEnds(): DebrosError {
 }
 
 /** Also drops the byte-order mark. */
-async function* transcoded(chunks: Chunks, encoding: string): AsyncGenerator<Uint8Array> {
-  const [decoder, encoder] = [new TextDecoder(encoding, { fatal: true }), new TextEncoder()]
-  const decoded = (chunk?: Uint8Array): Uint8Array => {
-    try {
-      return encoder.encode(decoder.decode(chunk, { stream: chunk !== undefined }))
-    } catch {
-      throw noText()
-    }
-  }
-  for await (const chunk of chunks) yield decoded(chunk)
-  yield decoded()
+async function* inUtf8(chunks: Chunks): AsyncGenerator<Uint8Array> {
+  const encoder = new TextEncoder()
+  for await (const text of decodeChunks(chunks, noText)) yield encoder.encode(text)
 }
 
 /**

@@ -1,7 +1,8 @@
 import { describe, expect, test } from 'vitest'
-import { decodeText } from '../../../src/base/index.ts'
+import { decodeChunks, decodeKeyFile, decodeText } from '../../../src/base/index.ts'
 
 const TEXT = '["SELECT \'Zürich €\'"]'
+const HAS_NUL = 'has a NUL character, as UTF-16 without a byte-order mark does'
 const utf16 = (text: string, bigEndian = false): Buffer => {
   const bytes = Buffer.from(text, 'utf16le')
   return bigEndian ? bytes.swap16() : bytes
@@ -14,11 +15,8 @@ describe('text as it was saved or sent', () => {
     ['UTF-16 with a byte-order mark', utf16(`\uFEFF${TEXT}`)],
     ['the same in the other order', utf16(`\uFEFF${TEXT}`, true)],
     ['UTF-16 by its charset', utf16(TEXT), 'utf-16le'],
-    ['UTF-16 by its charset, in whichever order', utf16(TEXT, true), 'UTF-16'],
-    ['UTF-16 by its zero bytes', utf16(TEXT)],
-    ['the same in the other order, by its zero bytes', utf16(TEXT, true)],
+    ['UTF-16 by its mark, whatever the charset', utf16(`\uFEFF${TEXT}`, true), 'windows-1252'],
     ['UTF-8 by its charset', Buffer.from(TEXT), 'UTF-8'],
-    ['UTF-8 under a charset that is not true', Buffer.from(TEXT), 'iso-8859-1'],
     ['Windows-1252 by its charset', Buffer.from(TEXT.replace('€', '\x80'), 'latin1'), 'windows-1252'],
   ])('%s - is read', (_, bytes, charset) => {
     expect(decodeText(bytes, charset)).toBe(TEXT)
@@ -36,7 +34,9 @@ describe('text as it was saved or sent', () => {
       Buffer.from([0x61, 0xed, 0xa0, 0x80]),
       'it is not UTF-8: byte 0xed at offset 1, in line 1',
     ],
-    ['half a surrogate pair in UTF-16', Buffer.from([0x61, 0, 0x3d, 0xd8]), 'it is not UTF-16LE'],
+    ['half a surrogate pair in UTF-16', Buffer.from([0xff, 0xfe, 0x3d, 0xd8]), 'it is not UTF-16LE'],
+    ['UTF-16 without a mark', utf16(TEXT), `line 1 ${HAS_NUL}: use UTF-8`],
+    ['a NUL', Buffer.from('ab\nc\0'), `line 2 ${HAS_NUL}: use UTF-8`],
     ['a charset nobody knows', Buffer.from([0xe4]), 'its charset x-mine is not known; use UTF-8', 'x-mine'],
   ])('%s - is refused', (_, bytes, message, charset) => {
     expect(() => decodeText(bytes, charset)).toThrow(new Error(message))
@@ -50,4 +50,31 @@ describe('text as it was saved or sent', () => {
       expect(() => decodeText(bytes)).toThrow(`byte 0xff at offset ${start},`)
     }
   })
+})
+
+test('a key file - must be text, but for the comments of a PEM file', () => {
+  expect(() => decodeKeyFile(Buffer.from('ops:sécret', 'latin1'))).toThrow('not UTF-8')
+  expect(decodeKeyFile(Buffer.from('# é\n-----BEGIN CERTIFICATE-----', 'latin1'))).toContain('BEGIN')
+})
+
+test.each<[string, Buffer, string, string?]>([
+  ['UTF-8 with a mark', Buffer.from('\ufeffé\ufffd🐢'), 'é\ufffd🐢'],
+  ['UTF-16 with a mark', utf16('\ufeffé🐢', true), 'é🐢'],
+  ['one byte', Buffer.from('a'), 'a'],
+  ['Latin-1', Buffer.from('a\nbé\nc', 'latin1'), 'a\nb', 'is not UTF-8'],
+  ['half a character at the end', Buffer.from('abcé').subarray(0, -1), 'abc', 'is not UTF-8'],
+  ['UTF-16 without a mark', utf16('ab'), 'a', HAS_NUL],
+])('a stream of %s - is read up to its first fault, however it is cut', async (_, bytes, text, fault) => {
+  for (let size = 1; size <= bytes.length; size++) {
+    async function* chunks() {
+      for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size)
+    }
+    const found = { text: '', fault: undefined }
+    try {
+      for await (const part of decodeChunks(chunks(), (what) => new Error(what))) found.text += part
+    } catch (error) {
+      found.fault = error.message
+    }
+    expect(found).toEqual({ text, fault })
+  }
 })

@@ -14,7 +14,6 @@ const ENCODINGS = Object.entries({
   'UTF-8': (text) => Buffer.from(`\ufeff${text}`),
   'UTF-16LE': (text) => Buffer.from(`\ufeff${text}`, 'utf16le'),
   'UTF-16BE': (text) => Buffer.from(`\ufeff${text}`, 'utf16le').swap16(),
-  'UTF-16 without a mark': (text) => Buffer.from(text, 'utf16le'),
 })
 const INSERT = "INSERT INTO t VALUES ('a\rb');"
 
@@ -31,6 +30,17 @@ test.each(ENCODINGS)('a migration with CR line ends - in %s', (_, encode) => {
   writeFileSync(path, encode(`-- it's first\r-- migrate:up\r${INSERT}\r-- migrate:down\rDROP TABLE t;\r`))
   const [file] = readMigrations(folder, () => {})
   expect(parseMigration(file, () => {}).statements).toEqual([{ sql: INSERT, place: `${path}:3` }])
+})
+
+test('UTF-16 without a mark - is rejected in keys, migrations and scripts', async () => {
+  const folder = temporaryDirectory()
+  const [file, bytes] = [join(folder, '1.sql'), Buffer.from(INSERT, 'utf16le')]
+  writeFileSync(file, bytes)
+  const cause = /line 1 has a NUL character, as UTF-16/
+  expect(() => clientConfig({ keyFile: file }, fakeIo())).toThrow(cause)
+  expect(() => readMigrations(folder, () => {})).toThrow(cause)
+  const { port, asked } = await fakeServer(() => [], DEBROS_STATUS)
+  expect([(await shell(port, bytes)).stderr, asked]).toEqual([expect.stringMatching(cause), []])
 })
 
 test('a script with CR line ends - runs in the shell', async () => {

@@ -40,7 +40,7 @@ test.each([
   ['lower-case words', booleans('true', 'false').replace(',,', ',null,null')],
   ['MySQL', CLEAN.replace(',,', ',\\N,\\N').replaceAll(',', '\t')],
   ["Excel's CSV UTF-8", `\ufeff${booleans('TRUE', 'FALSE').replaceAll('\n', '\r\n')}`],
-  ["Excel's CSV", legacy(GERMAN)],
+  ["Excel's CSV", legacy(GERMAN), { encoding: 'windows-1252' }],
   ['PowerShell', `\ufeff${eachLine((cells) => cells.map((cell) => `"${cell}"`)).replaceAll('\n', '\r\n')}`],
   ['UTF-16 with sep=', Buffer.from(`\ufeffsep=;\n${GERMAN}`, 'utf16le')],
   ['yes and no', booleans('Yes', ' no ')],
@@ -50,8 +50,8 @@ test.each([
   ['a title and headings', `Guests\n\n${CLEAN.replace('unit_price', 'Unit Price')}`],
   ['no header', CLEAN.replace(/.*\n/, '')],
   ['another order', eachLine((cells) => cells.reverse())],
-])('%s - gives the clean rows', async (_, content) => {
-  expect(await stored(SCHEMA, content)).toEqual({ rows: ROWS, doubts: [] })
+])('%s - gives the clean rows', async (_, content, options = {}) => {
+  expect(await stored(SCHEMA, content, options)).toEqual({ rows: ROWS, doubts: [] })
 })
 
 test.each([
@@ -68,7 +68,6 @@ test.each([
   [/line 3 .*loses digits/, CLEAN.replace('\n2', '\n9223372036854775808')],
   [/line 3 .*--null 'NULL'/, CLEAN.replace('007', 'NULL')],
   [/line 3 .*--from console/, CLEAN.replace('007', "'+49")],
-  [/line 2 .*--encoding/, legacy(CLEAN.replace('Müller', '\xcc\xee\xf1\xea\xe2\xe0'))],
   [/line 1 .*"cost" → unit_price/, CLEAN.replace('unit_price', 'cost')],
   [/line 1 .*"a" → id/, CLEAN.replace(/.*/, 'a,b,c,d,e,f')],
   [/line 1 .*"x" → \(left out\)/, eachLine((cells) => ['x', ...cells])],

@@ -7,7 +7,7 @@ async function converted(text: string) {
   const chunks = (async function* () {
     for (const byte of bytes) yield Uint8Array.of(byte)
   })()
-  return Buffer.concat(await Array.fromAsync(scriptBytes(bytes, chunks))).toString()
+  return Buffer.concat(await Array.fromAsync(scriptBytes(chunks))).toString()
 }
 
 test('a CR in the first comment of a script with LF ends does not make the rest of it run', async () => {

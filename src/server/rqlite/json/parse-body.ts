@@ -1,4 +1,5 @@
 /** Parses request bodies into statements. */
+import { isUtf8 } from 'node:buffer'
 import { decodeText, errorMessage } from '../../../base/index.ts'
 import type { SqlStatement } from '../../../sql/index.ts'
 import { badRequest } from '../../http/index.ts'
@@ -22,7 +23,9 @@ export async function readText(
   const bytes = await body.read(bytesMax)
   const [, charset] = /;\s*charset="?([^\s;"]+)/i.exec(contentType) ?? []
   try {
-    return decodeText(bytes, charset)
+    // rqlite ignores the charset, so its clients may declare any and still send UTF-8.
+    const isMislabelled = charset !== undefined && !/^utf-?16/i.test(charset) && isUtf8(bytes)
+    return decodeText(bytes, isMislabelled ? undefined : charset)
   } catch (error) {
     const isPacked = bytes[0] === 0x1f && bytes[1] === 0x8b
     throw badRequest(`invalid JSON body: ${isPacked ? 'it is compressed (gzip)' : errorMessage(error)}`)

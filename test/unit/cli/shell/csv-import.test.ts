@@ -45,7 +45,8 @@ test.each<[string, string | Uint8Array, Partial<ImportOptions>?]>([
   ['with a byte-order mark', `\ufeff${PEOPLE}`],
   ['in UTF-16', bytes(`\ufeff${PEOPLE}`, 'utf16le')],
   ['in UTF-16 with the other byte order', bytes(`\ufeff${PEOPLE}`, 'utf16le').swap16()],
-  ['in UTF-16 without a mark', bytes(PEOPLE, 'utf16le')],
+  ['in UTF-16 without a mark', bytes(PEOPLE, 'utf16le'), { encoding: 'utf-16le' }],
+  ['with a mark that overrules the option', `\ufeff${PEOPLE}`, { encoding: 'windows-1252' }],
   ['in an older encoding', bytes(PEOPLE, 'latin1'), { encoding: 'windows-1252' }],
   ['with semicolons', 'id;name;price\n1;Änna;1,5\n2;"a ""b""\nc";3\n'],
   ['with tabs', 'id\tname\tprice\n1\tÄnna\t1,5\n2\t"a ""b""\nc"\t3\n'],
@@ -164,14 +165,20 @@ test('the option that a doubt suggests - works as it is printed', async () => {
   ])
 })
 
-test('an assumed encoding - is named, also in scripts for rqlite', async () => {
-  const { port } = await fakeServer(({ url }) => (url.startsWith('/db/query') ? [{}] : [{}, {}, {}]))
-  const line = `.import ${saved(bytes('name\nDvo\xf8\xe1k\n', 'latin1'))} t`
-  expect((await shell(port, [line])).stdout).toContain('read as Windows-1252')
-  expect((await shell(port, ['.mode csv', line], { command: 'rqlite' })).out).toContain(
-    'read as Windows-1252',
-  )
-  expect((await shell(port, [`${line} --encoding windows-1250`])).out).not.toContain('read as')
+/** Runs `.import` against a server without tables. */
+async function intoNewTable(content: string | Uint8Array, flags = '', options = {}) {
+  const { port, asked } = await fakeServer(({ url }) => (url.startsWith('/db/query') ? [{}] : [{}, {}, {}]))
+  const result = await shell(port, [`.import ${flags} ${saved(content)} t`], options)
+  const written = asked.filter(({ body }) => body.includes('INSERT')).flatMap(({ body }) => JSON.parse(body))
+  return { ...result, written: written.join('\n') }
+}
+
+test('a code page - is never guessed', async () => {
+  const czech = bytes('name\nDvo\xf8\xe1k\n', 'latin1')
+  const stderr = expect.stringMatching(/line 2 is not UTF-8.*--encoding/)
+  expect(await intoNewTable(czech)).toMatchObject({ code: 1, stderr, written: '' })
+  expect((await intoNewTable(czech, '--encoding windows-1250')).written).toContain('Dvořák')
+  expect((await intoNewTable(czech, '--encoding czech')).stderr).toContain('unknown encoding czech')
 })
 
 test('--dry-run - only shows the rows', async () => {
@@ -202,8 +209,10 @@ test.each<[string, string | Uint8Array, RegExp]>([
   [
     'two encodings',
     Buffer.concat([bytes('ä', 'utf8'), bytes(PEOPLE, 'latin1')]),
-    /^line 2 is not UTF-8: .*--encoding windows-1252$/,
+    /^line 2 is not UTF-8: .*--encoding windows-1252 for Western Europe$/,
   ],
+  ['UTF-16 without a mark', bytes(PEOPLE, 'utf16le'), /^line 1 has a NUL .*--encoding utf-16le$/],
+  ['a bad byte after a CR', bytes('a\rb\ré', 'latin1'), /^line 3 is not UTF-8/],
   ['a bad row after a quoted CR LF', 'a,b\r\n"x\r\ny",2\r\n3,4,5\r\n', /^line 4 has 3 values/],
   ['a workbook', 'PK\x03\x04', /is a workbook/],
   ['no bytes', '', /^the file has no rows$/],

@@ -78,6 +78,13 @@ describe('requests', () => {
     expect(node.calls).toEqual([])
   })
 
+  test('text body - in UTF-8 is read so, whatever charset it declares', async () => {
+    const { ask, node } = await serve()
+    const headers = { 'content-type': 'text/plain; charset=iso-8859-1' }
+    await ask('POST', '/db/execute', { body: "SELECT 'é'", headers })
+    expect(node.calls[0].statements[0].sql).toBe("SELECT 'é'")
+  })
+
   // fetch(url, { method: 'POST', body: JSON.stringify(...) }) sends this type.
   test.each(['["SELECT 1", ["SELECT ?", 2]]', '\n [["SELECT 1"],["SELECT ?",2]]'])(
     'text body - %j is still JSON',
