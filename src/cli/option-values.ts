@@ -54,7 +54,11 @@ export function readGivenFile(file: string): Buffer {
 
 /** Reads a key, password or certificate file. Throws `CONFIG_INVALID` if it cannot be read. */
 export function readGivenText(file: string): string {
-  const bytes = readGivenFile(file)
+  return decodeGivenFile(file, readGivenFile(file))
+}
+
+/** Throws `CONFIG_INVALID` if the file's bytes are not text. */
+export function decodeGivenFile(file: string, bytes: Uint8Array): string {
   try {
     return decodeKeyFile(bytes)
   } catch (cause) {

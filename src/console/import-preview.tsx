@@ -29,6 +29,7 @@ export function ImportPreview({ plan, columns, into, remap }: PreviewInit): JSX.
               {headings.map((heading, i) => (
                 <th scope="col" key={i}>
                   <Text text={columns ? `${heading} →` : (names[i] ?? '')} />
+                  {!columns && <span class="quiet"> {targets[i]?.type}</span>}
                   {columns && (
                     <select
                       aria-label={`Column for ${heading}`}

@@ -12,6 +12,7 @@ import {
   importStatements,
   importSteps,
   importSummary,
+  MISSING_WORDS,
   planImport,
   prefersTransaction,
   readImportTarget,
@@ -48,10 +49,20 @@ const ENCODINGS = [
   'shift_jis',
   'gbk',
 ]
+const DATE_FORMATS = [
+  'DD/MM/YYYY',
+  'DD.MM.YYYY',
+  'DD-MM-YYYY',
+  'MM/DD/YYYY',
+  'MM.DD.YYYY',
+  'MM-DD-YYYY',
+  'YYYY/MM/DD',
+]
 
 const LABELS = {
   null: 'NULL in text',
   decimal: 'Decimal mark',
+  'date-format': 'Date format',
   colsep: 'Separator',
   encoding: 'Encoding',
   from: 'Saved by',
@@ -65,12 +76,16 @@ const option: ImportOptions['option'] = (flag, value) => {
     : `"${LABELS[flag]}: ${value === '' ? 'Empty cells' : value}"`
 }
 
+const asChoices = (names: readonly string[]): Record<string, string> =>
+  Object.fromEntries(names.map((name) => [name, name]))
+
 const CHOICES: readonly (readonly [keyof Format, string, Readonly<Record<string, string>>])[] = [
-  ['nullText', LABELS.null, { 'Empty cells': '', NULL: 'NULL', null: 'null', '\\N': '\\N' }],
+  ['nullText', LABELS.null, { 'Empty cells': '', ...asChoices(['NULL', 'null', '\\N', ...MISSING_WORDS]) }],
   ['decimal', LABELS.decimal, { Comma: ',', Point: '.' }],
+  ['dateFormat', LABELS['date-format'], asChoices(DATE_FORMATS)],
   ['from', LABELS.from, { Console: 'console', Shell: 'shell', Other: 'other' }],
   ['separator', LABELS.colsep, { Comma: ',', 'Comma and space': ', ', Semicolon: ';', Tab: '\t' }],
-  ['encoding', LABELS.encoding, Object.fromEntries(ENCODINGS.map((name) => [name, name]))],
+  ['encoding', LABELS.encoding, asChoices(ENCODINGS)],
 ]
 
 interface ImportInit {
@@ -280,7 +295,7 @@ function usePlan(file: File | undefined, options: ImportOptions): Planned & { re
   useEffect(() => {
     if (file === undefined) return
     const { signal } = check
-    void planImport(() => chunksOf(file, signal), parse, { ...options, option })
+    void planImport(() => chunksOf(file, signal), parse, { ...options, option, fileName: file.name })
       .then(
         (plan) => ({ plan }),
         // An invalid mapping can only be corrected in the preview.

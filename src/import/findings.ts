@@ -1,7 +1,15 @@
 /** Collects what users must know about an imported file: notes only inform them, and doubts need their consent. */
 import { DebrosError } from '../base/index.ts'
 
-export type ImportFlag = 'colsep' | 'columns' | 'decimal' | 'encoding' | 'from' | 'null' | 'skip'
+export type ImportFlag =
+  | 'colsep'
+  | 'columns'
+  | 'date-format'
+  | 'decimal'
+  | 'encoding'
+  | 'from'
+  | 'null'
+  | 'skip'
 
 /** Names an option, or one of its values, in a message. */
 export type NameOption = (flag: ImportFlag, value?: string | number) => string
@@ -27,6 +35,10 @@ export class Findings {
     const known = this.#found.get(what)
     if (known === undefined) this.#found.set(what, { severity, line, example, count: 1 })
     else known.count++
+  }
+
+  addAll(other: Findings): void {
+    for (const [what, finding] of other.#found) this.#found.set(what, finding)
   }
 
   messages(severity: Severity): string[] {

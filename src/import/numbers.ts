@@ -10,7 +10,8 @@ export const AMBIGUOUS: unique symbol = Symbol('ambiguous')
 export const PLAIN_NUMBER: RegExp = /^[-+]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[-+]?\d+)?$/i
 const GROUPED = /^[-+]?[1-9]\d{0,2}([, '’\xa0\u202f])\d{3}(?:\1\d{3}){0,9}(?:\.\d+)?$/
 
-function numberWith(mark: DecimalMark, text: string): string | undefined {
+/** Returns the number in SQLite's notation, or undefined if the text is no number with this mark. */
+export function numberWith(mark: DecimalMark, text: string): string | undefined {
   const pointed = mark === '.' ? text : text.replaceAll(/[.,]/g, (one) => (one === '.' ? ',' : '.'))
   if (PLAIN_NUMBER.test(pointed)) return pointed
   return GROUPED.test(pointed) ? pointed.replaceAll(/[^-\d.]/g, '') : undefined

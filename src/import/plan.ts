@@ -6,7 +6,7 @@
 import { planCsvImport } from './csv/plan.ts'
 import type { CsvParse } from './csv/rows.ts'
 import { checkNotWorkbook, type FileBytes, textsOf } from './encoding.ts'
-import { asFlag, Findings } from './findings.ts'
+import { asFlag, Findings, invalidCsv } from './findings.ts'
 import { planJsonImport } from './json/plan.ts'
 import { isJson, jsonRecords } from './json/records.ts'
 import type { ImportOptions, ImportPlan } from './types.ts'
@@ -28,10 +28,19 @@ export async function planImport(
     sample += text.slice(0, SAMPLE_CHARS)
     if (sample.length >= SAMPLE_CHARS) break
   }
-  const plan =
-    options.separator === undefined && isJson(sample)
-      ? await planJsonImport(() => jsonRecords(texts()), options)
-      : await planCsvImport({ texts, sample }, parse, options, ofFile)
+  const plan = readsAsJson(sample, options)
+    ? await planJsonImport(() => jsonRecords(texts()), options)
+    : await planCsvImport({ texts, sample }, parse, options, ofFile)
   const [notes, doubts] = [ofFile.messages('note'), ofFile.messages('doubt')]
   return { ...plan, notes: [...notes, ...plan.notes], doubts: [...doubts, ...plan.doubts] }
+}
+
+/** The content decides only where the name does not. */
+function readsAsJson(sample: string, { fileName = '', separator, option = asFlag }: ImportOptions): boolean {
+  if (/\.(?:json[lc5]?|ndjson)$/i.test(fileName)) return true
+  if (separator !== undefined || !isJson(sample)) return false
+  if (!/\.[ct]sv$/i.test(fileName)) return true
+  throw invalidCsv(
+    `line 1 begins like JSON, but the file is named as CSV: rename it to .json, or name its separator with ${option('colsep')}`,
+  )
 }

@@ -18,6 +18,10 @@ export interface ImportLayout {
 }
 
 export interface ImportOptions extends HeaderOptions, ValueOptions {
+  /** The file's name. A known extension decides the format. */
+  readonly fileName?: string | undefined
+  /** For the `rqlite` shell: a CSV's new columns are TEXT, spaces stay, and short rows are padded. */
+  readonly actsAsRqlite?: boolean | undefined
   /** The field separator. @default detected */
   readonly separator?: string | undefined
   /** The encoding of a file without a byte-order mark. @default utf-8 */

@@ -2,6 +2,7 @@
  * Converts CSV cells by their column's declared type. SQLite stores anything in any column, so a cell that does not fit
  * would go unnoticed until a query misses its row. Such a cell stays as it is written, and raises a doubt.
  */
+import { datePattern, LOCAL_DATE, reordered } from './dates.ts'
 import { blobFromShell, fromConsole, type ImportedValue, unescapeFormula } from './exports.ts'
 import { asFlag, type Findings, type NameOption } from './findings.ts'
 import { AMBIGUOUS, ColumnNumbers, type DecimalMark, fitsSqlite, PLAIN_NUMBER } from './numbers.ts'
@@ -18,13 +19,17 @@ export interface ValueOptions {
   readonly nullText?: string | undefined
   /** @default inferred for each column */
   readonly decimal?: DecimalMark | undefined
+  /** The format of dates that are not ISO 8601, such as `DD/MM/YYYY`. @default none */
+  readonly dateFormat?: string | undefined
   /** The program that wrote the file. @default `console` if recognized */
   readonly from?: 'console' | 'shell' | 'other' | undefined
   /** How messages name options. @default as the shell's flags */
   readonly option?: NameOption | undefined
 }
 
-interface ReaderOptions extends ValueOptions {
+export interface ReaderOptions extends ValueOptions {
+  /** Whether the column's type is ours to choose, so that TEXT does not say that it holds no dates. */
+  readonly infersType?: boolean
   /** Whether the file's quotes tell strings from BLOBs, as in a recognized export of the console. */
   readonly hasExactQuotes?: boolean
 }
@@ -39,7 +44,7 @@ const KINDS = [
   ['blob', /BLOB|BYTEA|BINARY/i],
 ] as const
 
-const NULL_WORD = /^(?:NULL|null|\\N)$/
+export const NULL_WORD: RegExp = /^(?:NULL|null|\\N)$/
 const TRUE = /^(?:1|t|true|y|yes|on)$/i
 const FALSE = /^(?:0|f|false|n|no|off)$/i
 const HEX = /^(?:[\\0]x([\da-f]*)|x'([\da-f]*)')$/i
@@ -54,6 +59,7 @@ export class ColumnReader {
   readonly #options: ReaderOptions
   /** By SQLite's rules of affinity, under which even a STRING column turns `007` into 7. */
   readonly #keepsText: boolean
+  readonly #datePattern: RegExp | undefined
   readonly #kind: (typeof KINDS)[number][0] | undefined
 
   constructor(column: ImportColumn, options: ReaderOptions) {
@@ -61,6 +67,8 @@ export class ColumnReader {
     this.#options = options
     this.#kind = KINDS.find(([, pattern]) => pattern.test(column.type))?.[0]
     this.#keepsText = !/INT/i.test(column.type) && /CHAR|CLOB|TEXT|BLOB|^(?:ANY)?$/i.test(column.type)
+    const { dateFormat } = options
+    this.#datePattern = dateFormat === undefined ? undefined : datePattern(dateFormat, this.#option)
     this.numbers = new ColumnNumbers(options.decimal, this.#kind === 'integer')
   }
 
@@ -80,6 +88,8 @@ export class ColumnReader {
     const isNumber =
       !this.#keepsText && (this.#isText || this.#kind === undefined) && PLAIN_NUMBER.test(trimmed)
     if (isNumber && String(Number(text)) !== text) report('doubt', 'digits', 'SQLite stores them as a number')
+    const date = this.#isText || this.#kind === 'date' ? this.#localDate(trimmed, report) : undefined
+    if (date !== undefined) return date === trimmed ? text : date
     if (this.#isText) return this.#text(text, isQuoted, report)
     if (isQuoted && this.#kind === undefined && trimmed !== '') return text // such as JSON's "null"
     if (trimmed !== '' && !NULL_WORD.test(trimmed)) return this.#typed(trimmed, report) ?? text
@@ -94,6 +104,34 @@ export class ColumnReader {
 
   get #isText(): boolean {
     return this.#kind === 'text' || this.#kind === 'untyped'
+  }
+
+  /** Returns the date as ISO 8601, or unchanged after a doubt. Undefined for any other cell. */
+  #localDate(text: string, report: Report): ImportedValue | undefined {
+    const { dateFormat, infersType } = this.#options
+    if (dateFormat === undefined && this.#isText && !infersType) return undefined
+    const ordered = this.#datePattern && reordered(text, this.#datePattern)
+    if (ordered === undefined && !LOCAL_DATE.test(text)) return undefined
+    const date = ordered && dateOf(ordered)
+    if (date) return date
+    if (dateFormat !== undefined) {
+      report(
+        'doubt',
+        `a value that is not a date like ${dateFormat}, or like ${dateFormat} 18:30`,
+        'it stays as it is',
+      )
+      return text
+    }
+    const mark = text.charAt(text.search(/\D/))
+    const [dayFirst, monthFirst] = ['DD/MM/YYYY', 'MM/DD/YYYY'].map((format) =>
+      this.#option('date-format', format.replaceAll('/', mark)),
+    )
+    report(
+      'doubt',
+      'a date that SQLite cannot compare',
+      `it stays as it is, unless you use ${dayFirst} or ${monthFirst}`,
+    )
+    return text
   }
 
   #text(text: string, isQuoted: boolean, report: Report): string {

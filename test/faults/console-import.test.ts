@@ -31,8 +31,8 @@ test('console - imports a CSV file as the shell does, or says what is wrong with
   const page = await browser.newPage()
   page.setDefaultTimeout(40_000)
   await page.goto(`${cluster.nodes[0]?.url}/console/#/tables`)
-  const choose = async (content: string | Buffer, table = 'people'): Promise<void> => {
-    const file = { name: `${table}.csv`, mimeType: 'text/csv', buffer: Buffer.from(content) }
+  const choose = async (content: string | Buffer, table = 'people', extension = 'csv'): Promise<void> => {
+    const file = { name: `${table}.${extension}`, mimeType: 'text/csv', buffer: Buffer.from(content) }
     await page.locator('dialog input[type=file]').setInputFiles(file)
   }
   const submit = page.locator('dialog button[type=submit]')
@@ -50,9 +50,9 @@ test('console - imports a CSV file as the shell does, or says what is wrong with
   await submit.click()
   await page.getByText('Imported 1 row').waitFor()
   expect(await sql('SELECT * FROM people')).toEqual([
-    ['1', 'Anna'],
-    ['2', 'B;ob\r\n!'],
-    ['3', 'Cem'],
+    [1, 'Anna'],
+    [2, 'B;ob\r\n!'],
+    [3, 'Cem'],
   ])
 
   await page.getByRole('button', { name: 'Import CSV' }).click()
@@ -81,6 +81,23 @@ test('console - imports a CSV file as the shell does, or says what is wrong with
   await choose(`id,parent\n${Array.from({ length: 600 }, (_, i) => `${i},599\n`).join('')}1,\n`, 'tree')
   await submit.click()
   await page.getByText('Imported 600 rows; 1 row skipped').waitFor()
+
+  await page.getByRole('button', { name: 'Import CSV' }).click()
+  await choose('// exported rows\n[{"id": 1}]', 'sales', 'json')
+  await page.getByText('line 1 is not JSON').waitFor()
+  await choose(
+    Buffer.from('city, zip, price, day\nT\xf8eb\xed\xe8, 067, 9.50, 1.2.2026\n', 'latin1'),
+    'sales',
+  )
+  await page.getByLabel('Encoding').selectOption('windows-1250')
+  await page.getByText('"Date format: DD.MM.YYYY"').waitFor()
+  await page.getByRole('columnheader', { name: 'price REAL' }).waitFor()
+  if (process.env.SCREENSHOTS) await page.screenshot({ path: `${process.env.SCREENSHOTS}/import-new.png` })
+  await page.getByLabel('Date format').selectOption('DD.MM.YYYY')
+  await page.locator('dialog').getByText("'2026-02-01'").waitFor()
+  await submit.click()
+  await page.getByRole('region', { name: 'sales' }).getByText('Třebíč').waitFor()
+  expect(await sql('SELECT * FROM sales')).toEqual([['Třebíč', '067', 9.5, '2026-02-01']])
 
   const row = "SELECT '+49 30 1234' phone, x'00ff' photo, NULL absent, '' empty, 9223372036854775807 large"
   await page.getByRole('link', { name: 'SQL', exact: true }).click()

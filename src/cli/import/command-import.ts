@@ -35,12 +35,13 @@ interface ImportOptions extends ApiOptions {
   readonly null?: string
   readonly colsep?: string
   readonly decimal?: string
+  readonly dateFormat?: string
   readonly skip?: string
   readonly encoding?: string
 }
 
 const FOR_POSTGRES = ['schema', 'exclude', 'replace', 'json'] as const
-const FOR_FILES = ['table', 'yes', 'null', 'colsep', 'decimal', 'skip', 'encoding'] as const
+const FOR_FILES = ['table', 'yes', 'null', 'colsep', 'decimal', 'dateFormat', 'skip', 'encoding'] as const
 
 export function addImportCommand({ program, io, finish }: CommandContext): void {
   const repeated = (flags: string, description: string): Option =>
@@ -73,6 +74,7 @@ export function addImportCommand({ program, io, finish }: CommandContext): void 
         'comma',
       ]),
     )
+    .option('--date-format <format>', 'file: the format of dates that are not ISO 8601, such as DD/MM/YYYY')
     .option('--skip <rows>', 'CSV: how many rows to skip, the header included')
     .option('--encoding <name>', 'file: the encoding, unless it is UTF-8 or has a byte-order mark')
     .addHelpText('after', HELP)
@@ -83,7 +85,9 @@ export function addImportCommand({ program, io, finish }: CommandContext): void 
       command.error('error: the source must be a postgres:// URL, or a file')
     const misplaced = (isPostgres ? FOR_FILES : FOR_POSTGRES).find((name) => options[name] !== undefined)
     if (misplaced !== undefined)
-      command.error(`error: --${misplaced} is only for ${isPostgres ? 'files' : 'PostgreSQL'}`)
+      command.error(
+        `error: --${misplaced.replace('dateFormat', 'date-format')} is only for ${isPostgres ? 'files' : 'PostgreSQL'}`,
+      )
     if (!/^\d{1,9}$/.test(options.skip ?? '0')) command.error('error: --skip needs a number of rows')
     const replaces = options.replace && !options.dryRun
     const namespace = checkNamespace(
@@ -114,7 +118,7 @@ async function run(
 ): Promise<boolean> {
   const common = { namespace: options.namespace, isDryRun: options.dryRun === true }
   if (!isPostgres) {
-    const { table = parse(source).name, yes = false, null: nullText, colsep, encoding } = options
+    const { table = parse(source).name, yes = false, null: nullText, colsep, encoding, dateFormat } = options
     const decimal =
       options.decimal === undefined
         ? undefined
@@ -122,7 +126,14 @@ async function run(
           ? (',' as const)
           : ('.' as const)
     const skip = options.skip === undefined ? undefined : Number(options.skip)
-    const format = { nullText, encoding, decimal, skip, separator: colsep?.replace('\\t', '\t') || undefined }
+    const format = {
+      nullText,
+      encoding,
+      dateFormat,
+      decimal,
+      skip,
+      separator: colsep?.replace('\\t', '\t') || undefined,
+    }
     const { importFile } = await import('./import-file.ts')
     return await importFile(call, { ...common, ...format, path: source, table, acceptsDoubts: yes }, io)
   }

@@ -56,7 +56,11 @@ export async function importTable(
   const { path, table, acceptsDoubts, isDryRun } = command
   const { signal } = call
   const columns = await columnsOf(call, table)
-  const plan = await planImport(() => createReadStream(path, { signal }), parse, { ...command, columns })
+  const plan = await planImport(() => createReadStream(path, { signal }), parse, {
+    ...command,
+    columns,
+    fileName: path,
+  })
   if (plan.doubts.length > 0 && !acceptsDoubts) {
     const lines = [
       'nothing was imported, because:',
@@ -160,12 +164,13 @@ async function columnsOf(call: SqlCall, table: string): Promise<ImportOptions['c
 const PREVIEW_CHARS = 40
 
 /** Shows values as SQL literals, which tell `12.5` from `'12,5'`, and NULL from `''`. */
-function previewOf({ header, targets, preview }: ImportPlan): string {
+function previewOf({ header, isNew, targets, preview }: ImportPlan): string {
   const short = (text: string): string =>
     text.length > PREVIEW_CHARS ? `${text.slice(0, PREVIEW_CHARS)}…` : text
-  const columns = targets.map(
-    (column, i) => `${short(header?.fields[i] || `column ${i + 1}`)} → ${column?.name ?? '(left out)'}`,
-  )
+  const columns = targets.map((column, i) => {
+    const target = column && isNew ? `${column.name} ${column.type}`.trimEnd() : column?.name
+    return `${short(header?.fields[i] || `column ${i + 1}`)} → ${target ?? '(left out)'}`
+  })
   const rows = preview.map(({ values }) =>
     values.map((value, i) => (targets[i] ? short(importedLiteral(value)) : '')),
   )

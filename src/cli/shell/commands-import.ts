@@ -9,7 +9,7 @@ export const IMPORT: DotCommand = {
   summary: 'Import a CSV or JSON file into a table, which is created if it does not exist',
   completes: 'files',
   run: async (session, args) => {
-    await importTable(session.sqlCall, optionsOf(args), session)
+    await importTable(session.sqlCall, { ...optionsOf(args), actsAsRqlite: session.actsAsRqlite }, session)
   },
 }
 
@@ -52,6 +52,7 @@ function optionsOf({ words }: CommandArguments): ImportCommand {
     separator,
     skip: skip === undefined ? undefined : Number(skip),
     encoding: given.get('encoding'),
+    dateFormat: given.get('date-format'),
     nullText: given.get('null'),
     into: given
       .get('columns')
@@ -73,6 +74,7 @@ const VALUED: ReadonlySet<string> = new Set([
   'null',
   'columns',
   'decimal',
+  'date-format',
   'from',
 ])
 const SWITCHES: ReadonlySet<string> = new Set(['exported', 'dry-run', 'yes'])

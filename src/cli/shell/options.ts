@@ -2,13 +2,14 @@
  * The flags of the shell. `debros shell` selects the node with `--api`, like all debros commands; `rqlite` uses the
  * flags of rqlite's shell. It also accepts those of `debros shell`, without listing them in its help.
  */
+import { readFileSync } from 'node:fs'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { DebrosError, formatDuration, formatHostPort, hostKind, parseHostPort } from '../../base/index.ts'
 import type { Environment } from '../../base/system/index.ts'
 import { apiOption, defaultApis, LOCAL_APIS } from '../connect/api-options.ts'
 import { asPrefix, nodesOf, REQUEST_TIMEOUT_MS } from '../http/connection.ts'
 import { Endpoint } from '../http/endpoint.ts'
-import { namespaceNamed, readGivenText, timeoutMs } from '../option-values.ts'
+import { decodeGivenFile, namespaceNamed, timeoutMs } from '../option-values.ts'
 
 export type ShellName = 'debros shell' | 'rqlite'
 
@@ -121,11 +122,12 @@ export function resolveShellOptions(command: Command, env: Environment): ShellOp
   }
 }
 
-/** Throws `CONFIG_INVALID` if a certificate or key cannot be read. */
+/** Throws a file system error if a certificate or key cannot be read. */
 export function createEndpoint(options: ShellOptions): Endpoint {
   const { api, host, port, scheme, prefix, user, alternatives = [], insecure = false } = options
   const nodes = api === undefined ? { scheme, hosts: [formatHostPort({ host, port })], prefix } : nodesOf(api)
-  const read = (path: string | undefined): string | undefined => path && readGivenText(path)
+  const read = (path: string | undefined): string | undefined =>
+    path && decodeGivenFile(path, readFileSync(path))
   const [ca, cert, key] = [read(options.caCert), read(options.clientCert), read(options.clientKey)]
   return new Endpoint({
     ...nodes,
@@ -141,7 +143,9 @@ function userOf(
   { user, userFile }: Pick<ShellOptions, 'user' | 'userFile'>,
   env: Environment,
 ): string | undefined {
-  const given = user ?? (userFile === undefined ? env.DEBROS_USER : readGivenText(userFile).trim())
+  const given =
+    user ??
+    (userFile === undefined ? env.DEBROS_USER : decodeGivenFile(userFile, readFileSync(userFile)).trim())
   if (given === undefined || given.includes(':')) return given
   throw new DebrosError('SHELL_INPUT_INVALID', 'a user is given as name:password')
 }

@@ -4,7 +4,8 @@ import { asFlag, Findings, invalidCsv, type NameOption } from '../findings.ts'
 import type { ImportedRow, ImportLayout, ImportOptions, ImportPlan } from '../types.ts'
 import { ColumnReader, type ValueOptions } from '../values.ts'
 import { layoutOf, type NumberedRow } from './header.ts'
-import { type CsvParse, csvRows, filled, separatorOf } from './rows.ts'
+import { NewColumn } from './new-column.ts'
+import { type CsvParse, csvRows, filled, isSpaced, separatorOf } from './rows.ts'
 
 const PREVIEW_ROWS = 5
 /** The maximum number of title rows above the header, when importing into an existing table. */
@@ -32,36 +33,64 @@ export async function planCsvImport(
     if (first.push({ ...row, fields }) > TITLE_ROWS_MAX || from === 'console') break
   }
   const layout = layoutOf(first, options, ofFile)
-  const readers = layout.targets.map(
-    (column) => column && new ColumnReader(column, { ...options, from, hasExactQuotes }),
-  )
+  const infersType = options.columns === undefined && !options.actsAsRqlite
+  const reading = { ...options, from, hasExactQuotes, separator, infersType }
+  const readers = layout.targets.map((column) => column && new ColumnReader(column, reading))
+  const fresh = infersType
+    ? layout.targets.map((column) => column && new NewColumn(column.name, reading))
+    : []
+  // Without a header, all rows may have fewer values than the table has columns.
+  const width = options.actsAsRqlite ? 0 : ((layout.header ?? first[0])?.fields.length ?? 0)
+  const shape = { ...layout, width: Math.min(width, layout.targets.length) }
   async function* rows(findings?: Findings): AsyncGenerator<ImportedRow> {
     for await (const row of read(findings)) {
       const { line, fields, quoted } = row
       if (line <= (layout.header?.line ?? 0)) continue
-      checkShape(row, layout, from === 'console' ? undefined : findings, option)
+      checkShape(
+        row,
+        shape,
+        from === 'console' && fields.length >= shape.width ? undefined : findings,
+        option,
+      )
       if (separator === '\t' && fields.some((text) => text.includes('\t') && /[\r\n]/.test(text)))
         findings?.add('doubt', line, 'a quote that may have swallowed the next rows: they become one value')
       const values = readers.map((reader, i) => {
-        const text = fields[i]
-        return reader && text !== undefined ? reader.read(text, quoted[i] === true, line, findings) : null
+        const [text, isQuoted, column] = [fields[i], quoted[i] === true, findings && fresh[i]]
+        if (reader === undefined || text === undefined) return null
+        const value = reader.read(text, isQuoted, line, column?.findings ?? findings)
+        if (value !== null) column?.add(text, isQuoted, line)
+        return value
       })
       yield { line, values }
     }
   }
-  const survey = async (): Promise<ImportPlan> => {
+  const survey = async (): Promise<{ readonly count: number; readonly ofRows: Findings }> => {
     const ofRows = new Findings()
-    const preview: ImportedRow[] = []
     let count = 0
-    for await (const row of rows(ofRows)) if (count++ < PREVIEW_ROWS) preview.push(row)
-    const [notes, doubts] = [ofRows.messages('note'), ofRows.messages('doubt')]
-    return { ...layout, isNew: options.columns === undefined, separator, count, preview, notes, doubts, rows }
+    for await (const _ of rows(ofRows)) count++
+    return { count, ofRows }
   }
-  const plan = await survey()
+  const surveyed = await survey()
   // Spreadsheets separate with semicolons where the comma is the decimal mark.
-  const suspectsCommas = separator === ';' || readers.some((reader) => reader?.numbers.marks.has(','))
+  const suspectsCommas =
+    separator === ';' ||
+    readers.some((reader) => reader?.numbers.marks.has(',')) ||
+    fresh.some((column) => column?.hasDecimalCommas)
   const changed = readers.filter((reader) => reader?.numbers.infer(suspectsCommas))
-  return changed.length > 0 ? await survey() : plan
+  const { count, ofRows } = changed.length > 0 ? await survey() : surveyed
+  const targets = layout.targets.map((target, i) => {
+    const column = fresh[i]
+    if (target === undefined || column === undefined) return target
+    const { type, decimal } = column.infer(suspectsCommas)
+    if (type === 'TEXT') ofRows.addAll(column.findings)
+    else readers[i] = new ColumnReader({ ...target, type }, { ...reading, decimal })
+    return { ...target, type }
+  })
+  const preview: ImportedRow[] = []
+  for await (const row of rows()) if (preview.push(row) === PREVIEW_ROWS) break
+  const [notes, doubts] = [ofRows.messages('note'), ofRows.messages('doubt')]
+  const isNew = options.columns === undefined
+  return { header: layout.header, targets, isNew, separator, count, preview, notes, doubts, rows }
 }
 
 interface CsvFile extends Pick<ValueOptions, 'from'> {
@@ -81,7 +110,8 @@ async function openCsv(
     sample,
     options.columns?.map(({ name }) => name),
   )
-  const rows = (separator: string): AsyncGenerator<CsvRow> => csvRows(texts(), { ...found, separator }, parse)
+  const rows = (separator: string, trims = false): AsyncGenerator<CsvRow> =>
+    csvRows(texts(), { ...found, separator, trims }, parse)
   let { from } = options
   const hasExactQuotes = (from ?? 'console') === 'console' && (await isConsoleExport(sample, rows(',')))
   if (from === undefined && hasExactQuotes) {
@@ -92,11 +122,14 @@ async function openCsv(
       "the header of the console's export: NULLs, BLOBs and escaped formulas are restored",
     )
   }
-  const separator = options.separator ?? (from === 'console' || from === 'shell' ? ',' : found.separator)
+  const isExport = from === 'console' || from === 'shell'
+  const isTabbed = /\.tsv$/i.test(options.fileName ?? '') && !found.isNamed && sample.includes('\t')
+  const separator = options.separator ?? (isExport ? ',' : isTabbed ? '\t' : found.separator)
+  const trims = !isExport && !options.actsAsRqlite && isSpaced(sample, separator)
   async function* read(findings?: Findings): AsyncGenerator<NumberedRow> {
     let before = -1
     let width = 0
-    for await (const row of rows(separator)) {
+    for await (const row of rows(separator, trims)) {
       if (++before < (options.skip ?? 0)) continue
       // In an export, a row of NULLs or of empty strings is still a row.
       width ||= row.fields.length
@@ -112,7 +145,7 @@ async function openCsv(
 
 function checkShape(
   { line, fields, quoted }: CsvRow,
-  { header, targets: { length } }: ImportLayout,
+  { header, targets: { length }, width }: ImportLayout & { readonly width: number },
   findings: Findings | undefined,
   option: NameOption,
 ): void {
@@ -128,6 +161,13 @@ function checkShape(
       line,
       'a single value, like a comment: it is imported, and the rest is NULL',
       fields[0],
+    )
+  else if (fields.length < width)
+    findings.add(
+      'doubt',
+      line,
+      `fewer than ${width} values, as if the file were cut off: the rest is NULL`,
+      fields.join(),
     )
   else if (fields.length < length) findings.add('note', line, `fewer than ${length} values: the rest is NULL`)
   if (header?.fields.every((name, i) => fields[i]?.trim().toLowerCase() === name.trim().toLowerCase()))

@@ -13,7 +13,7 @@ export type CsvParse = (options: Options) => Parser
 
 export async function* csvRows(
   texts: AsyncIterable<string>,
-  { separator, isNamed }: CsvSeparator,
+  { separator, isNamed, trims = false }: CsvSeparator & { readonly trims?: boolean },
   parse: CsvParse,
 ): AsyncGenerator<CsvRow> {
   const rows: CsvRow[] = []
@@ -23,6 +23,7 @@ export async function* csvRows(
     bom: true,
     delimiter: separator,
     record_delimiter: ['\r\n', '\n', '\r'],
+    trim: trims,
     relax_column_count: true,
     // Allows a quote inside an unquoted field, as in 5" for five inches.
     relax_quotes: true,
@@ -83,6 +84,16 @@ export function separatorOf(sample: string, columns?: readonly string[]): CsvSep
     .slice(0, SAMPLE_LINES)
   const guess = guessed(lines.map((line) => line.replaceAll(DECIMAL_COMMA, '0')))
   return { separator: columns === undefined ? guess : fitted(guess, lines, columns), isNamed: false }
+}
+
+/** Whether the file is written like `a, b, c`, judged by the first line that has the separator. */
+export function isSpaced(sample: string, separator: string): boolean {
+  const lines = sample
+    .replaceAll(/"[^"]*"/g, '_')
+    .replace(SEPARATOR_LINE, '')
+    .split(/[\r\n]/)
+  const [, ...others] = lines.find((line) => line.includes(separator))?.split(separator) ?? []
+  return others.length > 0 && others.every((field) => field.startsWith(' '))
 }
 
 const SEPARATORS = [',', ';', '\t', '|'] as const

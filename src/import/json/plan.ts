@@ -21,13 +21,10 @@ export async function planJsonImport(
   options: ImportOptions,
 ): Promise<ImportPlan> {
   const { columns, into, option = asFlag } = options
-  const forCsv = (['skip', 'nullText', 'decimal', 'from'] as const).find(
-    (name) => options[name] !== undefined,
-  )
-  if (forCsv)
-    throw invalidCsv(
-      `the file is JSON, and ${option(forCsv === 'nullText' ? 'null' : forCsv)} is only for CSV`,
-    )
+  const { skip, nullText, decimal, from, separator } = options
+  const forCsv = { skip, null: nullText, decimal, from, colsep: separator }
+  for (const flag of ['skip', 'null', 'decimal', 'from', 'colsep'] as const)
+    if (forCsv[flag] !== undefined) throw invalidCsv(`the file is JSON, and ${option(flag)} is only for CSV`)
   const kinds = await kindsOf(records())
   const keys = [...kinds.keys()]
   const known =
@@ -120,7 +117,8 @@ function checkTargets(keys: readonly string[], targets: readonly (ImportColumn |
 
 function readerOf(column: ImportColumn | undefined, options: ImportOptions) {
   if (column === undefined) return (): ImportedValue => null
-  const reader = new ColumnReader(column, { ...options, from: 'other', decimal: '.' })
+  const infersType = options.columns === undefined && !options.actsAsRqlite
+  const reader = new ColumnReader(column, { ...options, from: 'other', decimal: '.', infersType })
   const isText = !/INT/i.test(column.type) && /CHAR|CLOB|TEXT/i.test(column.type)
   const isReal = !/INT/i.test(column.type) && /REAL|FLOA|DOUB/i.test(column.type)
   return (json: string, line: number, findings?: Findings): ImportedValue => {
@@ -136,7 +134,7 @@ function readerOf(column: ImportColumn | undefined, options: ImportOptions) {
           `a number or boolean in the text column ${column.name}: it is stored as written`,
           json,
         )
-      return text
+      return reader.read(text, true, line, findings)
     }
     const kind = kindOf(json)
     if (isReal && /^-?\d+$/.test(text) && kindOf(text) === 'wide')
@@ -153,7 +151,7 @@ function readerOf(column: ImportColumn | undefined, options: ImportOptions) {
       )
     }
     // As in CSV, a string in a typed column is converted if it fits, and is doubtful otherwise.
-    if (column.type === '' || isNumber(json)) return text
+    if (isNumber(json)) return text
     const value = reader.read(text, true, line, findings)
     if (value === null)
       findings?.add('doubt', line, `a string that becomes NULL in the column ${column.name}`, json)

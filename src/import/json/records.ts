@@ -4,7 +4,7 @@ import { invalidCsv, shown } from '../findings.ts'
 
 const RECORD_CHARS_MAX = 64 * 1024 * 1024
 const BEGINS_AS_JSON =
-  /^\ufeff?\s*(?:\{\s*(?:\}|"(?:[^"\\\n]|\\.){0,1000}"\s*:)|\[\s*(?:[[{"\]]|-?[\d.]+\s*,))/
+  /^(?:\s|\/\/.*[\r\n]|\/\*[^*]*\*\/)*(?:\{\s*(?:\}|"(?:[^"\\\n]|\\.){0,1000}"\s*:)|\[\s*(?:[[{"\]]|-?[\d.]+\s*,))/
 const FIRST_OF_SEVERAL_CELLS = /^[^\t\n]*[\]}]\t+[^\s,\]}]/
 const NOTABLE = /["\\[\]{}]/g
 
@@ -60,7 +60,7 @@ class Splitter {
 
   end(): void {
     if (this.#depth > 0) throw this.#invalid('begins a record that does not end')
-    if (this.#state !== 'lines' && this.#state !== 'closed')
+    if (!['start', 'lines', 'closed'].includes(this.#state))
       throw this.#invalid('ends the file within its array')
   }
 
@@ -69,10 +69,11 @@ class Splitter {
     if (character === '\n' || (character === '\r' && text[at + 1] !== '\n')) this.#line++
     if (/\s/.test(character)) return false
     const next = (GRAMMAR[this.#state] as Record<string, State>)[character]
-    if (next === undefined)
-      throw this.#invalid(
-        `has ${shown(text.slice(at, at + 20))}, but the file must be an array of objects, or have one object on each line`,
-      )
+    if (next === undefined) {
+      const found = shown(text.slice(at, at + 20).replace(/[\r\n].*/s, ''))
+      const what = /[-\d"[{tfn]/.test(character) ? `has ${found}` : `is not JSON at ${found}`
+      throw this.#invalid(`${what}: the file must be an array of objects, or have one object on each line`)
+    }
     this.#state = next
     return character === '{'
   }

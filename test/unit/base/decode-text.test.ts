@@ -35,7 +35,7 @@ describe('text as it was saved or sent', () => {
       'it is not UTF-8: byte 0xed at offset 1, in line 1',
     ],
     ['half a surrogate pair in UTF-16', Buffer.from([0xff, 0xfe, 0x3d, 0xd8]), 'it is not UTF-16LE'],
-    ['UTF-16 without a mark', utf16(TEXT), `line 1 ${HAS_NUL}: use UTF-8`],
+    ['UTF-16 without a mark', utf16('SELECT 1'), `line 1 ${HAS_NUL}: use UTF-8`],
     ['a NUL', Buffer.from('ab\nc\0'), `line 2 ${HAS_NUL}: use UTF-8`],
     ['a charset nobody knows', Buffer.from([0xe4]), 'its charset x-mine is not known; use UTF-8', 'x-mine'],
   ])('%s - is refused', (_, bytes, message, charset) => {

@@ -48,6 +48,8 @@ test.each([
   ['grouping points', GERMAN.replace('1234', '1.234')],
   ['grouping spaces', GERMAN.replace('1234', '1\u202f234')],
   ['a title and headings', `Guests\n\n${CLEAN.replace('unit_price', 'Unit Price')}`],
+  ['spaces', CLEAN.replaceAll(',', ', ')],
+  ['day-first dates', CLEAN.replace('2026-12-24', '24.12.2026'), { dateFormat: 'DD.MM.YYYY' }],
   ['no header', CLEAN.replace(/.*\n/, '')],
   ['another order', eachLine((cells) => cells.reverse())],
 ])('%s - gives the clean rows', async (_, content, options = {}) => {
@@ -59,7 +61,10 @@ test.each([
   [/line 3 \("\$2"\).*not a number/, CLEAN.replace('2.125', '$2')],
   [/line 3 \("2,125"\).*--decimal/, GERMAN.replace('1234,5', '7')],
   [/line 3 \("2.125"\).*--decimal/, GERMAN.replace('1234,5', '7').replace(',', '.')],
-  [/line 2 .*not a date/, CLEAN.replace('2026-12-24', '01/02/2026')],
+  [
+    /line 2 .*--date-format DD\/MM\/YYYY or --date-format MM\/DD\/YYYY/,
+    CLEAN.replace('2026-12-24', '01/02/2026'),
+  ],
   [/line 3 \("46380"\).*not a date/, CLEAN.replace(',,', ',46380,')],
   [/line 2 .*not bytes/, CLEAN.replace('0x00ff', 'AP8=')],
   [/line 3 .*NOT NULL/, CLEAN.replace('\n2', '\n')],
@@ -73,7 +78,8 @@ test.each([
   [/line 1 .*"x" → \(left out\)/, eachLine((cells) => ['x', ...cells])],
   [/line 4 .*names of the columns again/, CLEAN + CLEAN],
   [/line 4 .*a single value/, `${CLEAN}(2 rows)\n`],
-  [/line 2 .*a space after each separator/, CLEAN.replaceAll(',', ', ')],
+  [/line 2 .*a space after each separator/, CLEAN.replaceAll(/(?<=\n.*),/g, ', ')],
+  [/line 3 .*cut off/, CLEAN.slice(0, -5)],
 ])('a doubtful spelling - is reported as %s', async (message, content) => {
   expect((await stored(SCHEMA, content)).doubts[0]).toMatch(message)
 })

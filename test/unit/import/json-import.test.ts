@@ -94,3 +94,23 @@ test.each([
 ])('fitsSqlite(%s) is %s', (number, fits) => {
   expect(fitsSqlite(number)).toBe(fits)
 })
+
+test.each([
+  ['a.json', '// exported rows\n[{"id":1}]', 'line 1 is not JSON at "// exported rows"'],
+  ['a.txt', '// exported rows\n[{"id":1}]', 'line 1 is not JSON'],
+  ['a.NDJSON', 'id,name\n1,x', 'line 1 is not JSON'],
+  ['a.json', '', 'no rows'],
+  ['a.csv', '{"id":1}\n{"id":2}', 'rename it to .json'],
+])('the format of %s - is not changed by the content %j', async (fileName, text, why) => {
+  await expect(planOf(text, { fileName })).rejects.toThrow(why)
+})
+
+test('the separator of a .tsv file - is the tab, however many commas it has', async () => {
+  expect((await planOf('a,b,c\td\n1,2,3\t4\n', { fileName: 'a.tsv' })).separator).toBe('\t')
+})
+
+test('JSON import - needs the format of day-first dates', async () => {
+  const record = '{"day":"01/02/2026"}'
+  expect((await planOf(record)).doubts).toEqual([expect.stringContaining('--date-format')])
+  expect((await planOf(record, { dateFormat: 'DD/MM/YYYY' })).preview[0].values).toEqual(['2026-02-01'])
+})

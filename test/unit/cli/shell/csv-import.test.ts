@@ -29,12 +29,12 @@ async function imported(
   }
 }
 
-const PEOPLE = 'id,name,price\n1,Änna,"1,5"\n2,"a ""b""\nc",3\n'
+const PEOPLE = 'id,name,price\n1,Änna,"1,5"\n2,"a ""b""\nc",free\n'
 const EXPECTED = {
   columns: ['id', 'name', 'price'],
   rows: [
     ['1', 'Änna', '1,5'],
-    ['2', 'a "b"\nc', '3'],
+    ['2', 'a "b"\nc', 'free'],
   ],
 }
 const bytes = (text: string, encoding: BufferEncoding) => Buffer.from(text, encoding)
@@ -48,10 +48,12 @@ test.each<[string, string | Uint8Array, Partial<ImportOptions>?]>([
   ['in UTF-16 without a mark', bytes(PEOPLE, 'utf16le'), { encoding: 'utf-16le' }],
   ['with a mark that overrules the option', `\ufeff${PEOPLE}`, { encoding: 'windows-1252' }],
   ['in an older encoding', bytes(PEOPLE, 'latin1'), { encoding: 'windows-1252' }],
-  ['with semicolons', 'id;name;price\n1;Änna;1,5\n2;"a ""b""\nc";3\n'],
-  ['with tabs', 'id\tname\tprice\n1\tÄnna\t1,5\n2\t"a ""b""\nc"\t3\n'],
-  ['with a line that names the separator', 'sep=|\r\nid|name|price\r\n1|Änna|1,5\r\n2|"a ""b""\nc"|3\r\n'],
-  ['with another separator', 'id:name:price\n1:Änna:1,5\n2:"a ""b""\nc":3\n', { separator: ':' }],
+  ['with semicolons', 'id;name;price\n1;Änna;1,5\n2;"a ""b""\nc";free\n'],
+  ['with tabs', 'id\tname\tprice\n1\tÄnna\t1,5\n2\t"a ""b""\nc"\tfree\n'],
+  ['with a line that names the separator', 'sep=|\r\nid|name|price\r\n1|Änna|1,5\r\n2|"a ""b""\nc"|free\r\n'],
+  ['with another separator', 'id:name:price\n1:Änna:1,5\n2:"a ""b""\nc":free\n', { separator: ':' }],
+  ['with spaces', 'id, name, price\n1, Änna, "1,5"\n2, "a ""b""\nc", free\n'],
+  ['with aligned columns', 'id | name | price\n1  | Änna | 1,5\n2  | "a ""b""\nc" | free\n'],
   ['with empty rows and columns', `,,,\n${PEOPLE.replace('id,name,price', 'id,name,price,,')}\n\n,,,,\n`],
 ])('a file %s - has the same rows', async (_, content, format) => {
   expect(await imported(content, format)).toMatchObject(EXPECTED)
@@ -189,14 +191,25 @@ test('--dry-run - only shows the rows', async () => {
   })
 })
 
-test('a row that is too short - ends with NULL, as in sqlite3, and this is said', async () => {
-  expect(await imported('a,b,c\n1,x\n2,\n')).toMatchObject({
-    rows: [
-      ['1', 'x', null],
-      ['2', '', null],
-    ],
-    notes: expect.arrayContaining(['line 2 and 1 more have fewer than 3 values: the rest is NULL']),
-  })
+test('a row that is too short - stops the import, unless --yes ends it with NULL', async () => {
+  const cutOff = 'id,item,amount\n1,tea,1250\n2,pot,3400\n3,cu'
+  const stderr = expect.stringContaining(
+    'line 4 ("3,cu") has fewer than 3 values, as if the file were cut off',
+  )
+  expect(await intoNewTable(cutOff)).toMatchObject({ code: 1, stderr, written: '' })
+  expect((await intoNewTable(cutOff, '--yes')).written).toContain("(3,'cu',NULL)")
+  expect((await imported(cutOff, { columns: ['id', 'item', 'amount'] })).doubts).toHaveLength(1)
+  expect((await imported('1,x\n2,y\n', { columns: ['a', 'b', 'c'] })).doubts, 'all rows are short').toEqual(
+    [],
+  )
+})
+
+test('the rqlite shell - creates TEXT columns, and pads short rows', async () => {
+  const content = 'n,day,more\n9,24/12/2026,x\n100,25/12/2026\n'
+  const { written } = await intoNewTable(content, '', { command: 'rqlite' })
+  expect(written).toMatch(/"n" TEXT.*\('100','25\/12\/2026',NULL\)/s)
+  const typed = await intoNewTable(content, '--yes --date-format DD/MM/YYYY')
+  expect(typed.written).toMatch(/"n" INTEGER.*\(100,'2026-12-25',NULL\)/s)
 })
 
 test.each<[string, string | Uint8Array, RegExp]>([
@@ -246,7 +259,7 @@ test('a few rows - are one transaction, whose error names the line of the file',
 test('many rows - are sent as they are read, and an error names the line of the file', async () => {
   const { port, asked } = await fakeServer(({ url, body }) => {
     if (url.startsWith('/db/query')) return [{ columns: ['name'], types: ['text'] }]
-    const line = body.split('\n').findIndex((text) => text.includes("'4321'")) + 1
+    const line = body.split('\n').findIndex((text) => text.includes('(4321,')) + 1
     return [{ error: `line ${line}: no luck` }]
   }, DEBROS_STATUS)
   const rows = Array.from({ length: 6_000 }, (_, i) => `${i},"two\nlines"\n`).join('')
