@@ -132,10 +132,10 @@ function ImportDialog({
     plan !== undefined && !isChecking && !error && (plan.doubts.length === 0 || accepted === plan)
 
   const [areOptionsOpen, setOptionsOpen] = useState(false)
+  // Not for doubts, because the options would push them and the preview out of sight.
   useEffect(() => {
-    const reasons = [error, ...(plan?.doubts ?? [])].join()
-    if (Object.values(LABELS).some((label) => reasons.includes(`"${label}`))) setOptionsOpen(true)
-  }, [error, plan])
+    if (Object.values(LABELS).some((label) => error?.includes(`"${label}`))) setOptionsOpen(true)
+  }, [error])
 
   const change = (changed: Format): void => {
     setFormat({ ...format, ...changed })

@@ -86,9 +86,15 @@ test('console - imports a CSV file as the shell does, or says what is wrong with
   await choose('// exported rows\n[{"id": 1}]', 'sales', 'json')
   await page.getByText('line 1 is not JSON').waitFor()
   await choose(
-    Buffer.from('city, zip, price, day\nT\xf8eb\xed\xe8, 067, 9.50, 1.2.2026\n', 'latin1'),
+    Buffer.from(
+      'city, zip, price, day\nT\xf8eb\xed\xe8, 067, 9.50, 1.2.2026\nBrno, 602, 100, 24.12.2026\n',
+      'latin1',
+    ),
     'sales',
   )
+  await page.getByText('line 2 is not UTF-8').waitFor()
+  if (process.env.SCREENSHOTS)
+    await page.screenshot({ path: `${process.env.SCREENSHOTS}/import-encoding.png` })
   await page.getByLabel('Encoding').selectOption('windows-1250')
   await page.getByText('"Date format: DD.MM.YYYY"').waitFor()
   await page.getByRole('columnheader', { name: 'price REAL' }).waitFor()
@@ -97,7 +103,10 @@ test('console - imports a CSV file as the shell does, or says what is wrong with
   await page.locator('dialog').getByText("'2026-02-01'").waitFor()
   await submit.click()
   await page.getByRole('region', { name: 'sales' }).getByText('Třebíč').waitFor()
-  expect(await sql('SELECT * FROM sales')).toEqual([['Třebíč', '067', 9.5, '2026-02-01']])
+  expect(await sql('SELECT * FROM sales')).toEqual([
+    ['Třebíč', '067', 9.5, '2026-02-01'],
+    ['Brno', '602', 100, '2026-12-24'],
+  ])
 
   const row = "SELECT '+49 30 1234' phone, x'00ff' photo, NULL absent, '' empty, 9223372036854775807 large"
   await page.getByRole('link', { name: 'SQL', exact: true }).click()

@@ -10,6 +10,8 @@ import { NULL_WORD, type ReaderOptions } from '../values.ts'
 const NUMBER = /^(?:0|-?[1-9]\d*|-?(?:0|[1-9]\d*)?\.\d+|-?[1-9](?:e[-+]|\.\d+e[-+]?)\d+)$/i
 /** What R, spreadsheets, Python and people write for a missing number. */
 export const MISSING_WORDS: readonly string[] = ['NA', 'N/A', 'n/a', '#N/A', 'NaN', 'nan', 'None', '-']
+/** A column with more distinct words is text that happens to have numbers, such as sizes. */
+const WORDS_MAX = 3
 const PHONE = /^\d{3}(?: \d{3}){2,}$/
 
 interface Cell {
@@ -34,7 +36,10 @@ export class NewColumn {
   readonly #isExported: boolean
   /** The readings that all cells have allowed so far. */
   #readings: Reading[]
-  #missing: Cell | undefined
+  /** The first line of each cell without digits. */
+  readonly #words = new Map<string, number>()
+  /** The count of numbers, less that of words that may be values. */
+  #numbersLead = 0
   /** Whether there is a value other than a phone number in groups of three. */
   #hasNumber = false
 
@@ -57,10 +62,13 @@ export class NewColumn {
     // Exports quote only strings, and write each number in its shortest form.
     if (this.#isExported && (isQuoted || !NUMBER.test(written) || /\.\d+0$/.test(text))) this.#readings = []
     if (text === '' || (!isQuoted && NULL_WORD.test(text))) return
-    if (MISSING_WORDS.includes(text)) {
-      this.#missing ??= { text, line }
+    if (!/\d/.test(text) || text === '#DIV/0!') {
+      if (!this.#words.has(text)) this.#words.set(text, line)
+      if (this.#words.size > WORDS_MAX) this.#readings = []
+      if (!MISSING_WORDS.includes(text)) this.#numbersLead--
       return
     }
+    this.#numbersLead++
     this.#hasNumber ||= !PHONE.test(text)
     this.#readings = this.#readings.filter((reading) => reading.add(text, line))
   }
@@ -68,10 +76,10 @@ export class NewColumn {
   /** `suspectsCommas` says that the file has signs of decimal commas. */
   infer(suspectsCommas: boolean): Inferred {
     const [reading] = this.#readings
-    if (reading === undefined || !this.#hasNumber) return { type: 'TEXT' }
+    if (reading === undefined || !this.#hasNumber || this.#numbersLead < 0) return { type: 'TEXT' }
     const doubt = this.#doubtOf(reading, suspectsCommas)
     if (doubt === undefined) return { type: reading.isReal ? 'REAL' : 'INTEGER', decimal: reading.mark }
-    const outcome = `the new column ${this.#name} is TEXT, unless you use ${doubt.remedy}`
+    const outcome = `the new column ${this.#name} is TEXT, unless you ${doubt.remedy}`
     this.findings.add('doubt', doubt.line, `${doubt.what}: ${outcome}`, doubt.text)
     return { type: 'TEXT' }
   }
@@ -81,13 +89,19 @@ export class NewColumn {
     suspectsCommas: boolean,
   ): (Cell & { readonly what: string; readonly remedy: string }) | undefined {
     const { decimal, separator, option = asFlag } = this.#options
-    if (this.#missing)
-      return { ...this.#missing, what: 'a word among numbers', remedy: option('null', this.#missing.text) }
+    const [word] = this.#words
+    if (word !== undefined) {
+      const [text, line] = word
+      const remedy = MISSING_WORDS.includes(text)
+        ? `use ${option('null', text)}`
+        : 'correct or empty the cell'
+      return { text, line, what: 'a word among numbers', remedy }
+    }
     if (decimal !== undefined) return undefined
-    const remedy = option('decimal', mark === '.' ? 'point' : 'comma')
+    const remedy = `use ${option('decimal', mark === '.' ? 'point' : 'comma')}`
     const other = this.#readings[1]?.respelled
     if (other && (respelled || suspectsCommas)) {
-      const either = `${option('decimal', 'comma')} or ${option('decimal', 'point')}`
+      const either = `use ${option('decimal', 'comma')} or ${option('decimal', 'point')}`
       return { ...other, what: 'either decimals or thousands', remedy: either }
     }
     // `1,5` may be a list, and `10.100.200.250` an address. One stray `1,5` must not make `2.125` thousands.

@@ -10,6 +10,7 @@ import { type CsvParse, csvRows, filled, isSpaced, separatorOf } from './rows.ts
 const PREVIEW_ROWS = 5
 /** The maximum number of title rows above the header, when importing into an existing table. */
 const TITLE_ROWS_MAX = 10
+const TOTAL = /^(?:grand |sub)?totals?:?$/i
 
 interface CsvText {
   readonly texts: () => AsyncGenerator<string>
@@ -46,12 +47,16 @@ export async function planCsvImport(
     for await (const row of read(findings)) {
       const { line, fields, quoted } = row
       if (line <= (layout.header?.line ?? 0)) continue
-      checkShape(
-        row,
-        shape,
-        from === 'console' && fields.length >= shape.width ? undefined : findings,
-        option,
-      )
+      // Whatever a whole row of the console's export looks like, the table held it.
+      const isTrusted = from === 'console' && fields.length >= shape.width
+      checkShape(row, shape, isTrusted ? undefined : findings, option)
+      if (!isTrusted && !options.actsAsRqlite && TOTAL.test(fields[0] ?? '') && fields.includes(''))
+        findings?.add(
+          'doubt',
+          line,
+          "what may be a spreadsheet's totals: they are imported as a row",
+          fields[0],
+        )
       if (separator === '\t' && fields.some((text) => text.includes('\t') && /[\r\n]/.test(text)))
         findings?.add('doubt', line, 'a quote that may have swallowed the next rows: they become one value')
       const values = readers.map((reader, i) => {
@@ -144,15 +149,16 @@ async function openCsv(
 }
 
 function checkShape(
-  { line, fields, quoted }: CsvRow,
+  { line, fields, quoted, before }: NumberedRow,
   { header, targets: { length }, width }: ImportLayout & { readonly width: number },
   findings: Findings | undefined,
   option: NameOption,
 ): void {
   if (fields.slice(length).some((value) => value !== '')) {
-    throw invalidCsv(
-      `line ${line} has ${fields.length} values for ${length} ${length === 1 ? 'column' : 'columns'}`,
-    )
+    const columns = length === 1 ? '1 column' : `${length} columns`
+    const advice =
+      length === 1 && header ? `: if the rows above are titles, use ${option('skip', before)}` : ''
+    throw invalidCsv(`line ${line} has ${fields.length} values for ${columns}${advice}`)
   }
   if (findings === undefined) return
   if (fields.length === 1 && length > 1)

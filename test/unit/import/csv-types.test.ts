@@ -31,6 +31,7 @@ test.for([
   [['1', '"2"'], 'TEXT', "'1' '2'", { from: 'console' }],
   [['1', '1.10'], 'TEXT', "'1' '1.10'", { from: 'shell' }],
   [['', ''], 'TEXT', "'' ''"],
+  [['S', 'M', '38'], 'TEXT', "'S' 'M' '38'"],
   [['602 123 456'], 'TEXT', "'602 123 456'"],
   [['1.2.26', '2026-12-24'], 'TEXT', "'1.2.26' '2026-12-24'"],
   [['1/2/2026', '24/12/2026 8:30'], 'TEXT', "'2026-02-01' '2026-12-24 08:30'", { dateFormat: 'DD/MM/YYYY' }],
@@ -40,7 +41,7 @@ test.for([
 })
 
 test.for([
-  ...['007', '00.5', '+1', '+1 234', '-0', '1e5', '12E-3', '1e+999', '5.', '0x10', '555-1234', 'true'],
+  ...['007', '00.5', '+1', '+1 234', '-0', '1e5', '12E-3', '1e+999', '5.', '0x10', '555-1234'],
   ...['9223372036854775808', '100000000000000000000', '0.12345678901234567890123'],
 ])('%s - keeps its column TEXT, also in the last row', async (cell) => {
   const { type, values, doubts } = await column([...Array(20).fill('1'), cell])
@@ -59,6 +60,8 @@ test.for([
   [['1,5', '2.125'], /a number or a code/, { separator: ';' }],
   [['10.100.200.250'], /a number or a code/],
   [['1', 'n/a'], /line 3 .*--null 'n\/a'/],
+  [['1', '#DIV/0!'], /line 3 .*a word among numbers.*correct/],
+  [['1', 'TBD', '2'], /line 3 .*a word among numbers/],
   [['24.12.2026'], /--date-format DD.MM.YYYY/],
   [['31/02/2026'], /not a date like DD\/MM\/YYYY/, { dateFormat: 'DD/MM/YYYY' }],
   [['12/24/2026'], /not a date like/, { dateFormat: 'DD/MM/YYYY' }],

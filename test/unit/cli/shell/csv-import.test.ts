@@ -204,6 +204,11 @@ test('a row that is too short - stops the import, unless --yes ends it with NULL
   )
 })
 
+test("a spreadsheet's totals - are doubtful", async () => {
+  const { doubts } = await imported('item,note,amount\ntea,,1\npot,,2\nTotal,,3\n')
+  expect(doubts).toEqual([expect.stringMatching(/^line 4 .*totals/)])
+})
+
 test('the rqlite shell - creates TEXT columns, and pads short rows', async () => {
   const content = 'n,day,more\n9,24/12/2026,x\n100,25/12/2026\n'
   const { written } = await intoNewTable(content, '', { command: 'rqlite' })
@@ -227,6 +232,7 @@ test.each<[string, string | Uint8Array, RegExp]>([
   ['UTF-16 without a mark', bytes(PEOPLE, 'utf16le'), /^line 1 has a NUL .*--encoding utf-16le$/],
   ['a bad byte after a CR', bytes('a\rb\ré', 'latin1'), /^line 3 is not UTF-8/],
   ['a bad row after a quoted CR LF', 'a,b\r\n"x\r\ny",2\r\n3,4,5\r\n', /^line 4 has 3 values/],
+  ['rows above the header', '# a\n# b\nx,y\n1,2\n', /^line 3 has 2 values for 1 column: .*--skip 2$/],
   ['a workbook', 'PK\x03\x04', /is a workbook/],
   ['no bytes', '', /^the file has no rows$/],
   ['nothing', '\n\n', /^the file has no rows$/],
