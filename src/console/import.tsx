@@ -12,6 +12,7 @@ import {
   importStatements,
   importSteps,
   importSummary,
+  MISSING_WORDS,
   planImport,
   prefersTransaction,
   readImportTarget,
@@ -32,11 +33,36 @@ const CHUNK_BYTES = 256 * 1024
 
 type Format = Omit<ImportOptions, 'columns'>
 
-const ENCODINGS = ['utf-8', 'windows-1250', 'windows-1251', 'windows-1252', 'macintosh', 'shift_jis', 'gbk']
+const ENCODINGS = [
+  'utf-16le',
+  'utf-16be',
+  'windows-1250',
+  'windows-1251',
+  'windows-1252',
+  'windows-1253',
+  'windows-1254',
+  'windows-1257',
+  'iso-8859-2',
+  'macintosh',
+  'big5',
+  'euc-kr',
+  'shift_jis',
+  'gbk',
+]
+const DATE_FORMATS = [
+  'DD/MM/YYYY',
+  'DD.MM.YYYY',
+  'DD-MM-YYYY',
+  'MM/DD/YYYY',
+  'MM.DD.YYYY',
+  'MM-DD-YYYY',
+  'YYYY/MM/DD',
+]
 
 const LABELS = {
   null: 'NULL in text',
   decimal: 'Decimal mark',
+  'date-format': 'Date format',
   colsep: 'Separator',
   encoding: 'Encoding',
   from: 'Saved by',
@@ -50,12 +76,16 @@ const option: ImportOptions['option'] = (flag, value) => {
     : `"${LABELS[flag]}: ${value === '' ? 'Empty cells' : value}"`
 }
 
+const asChoices = (names: readonly string[]): Record<string, string> =>
+  Object.fromEntries(names.map((name) => [name, name]))
+
 const CHOICES: readonly (readonly [keyof Format, string, Readonly<Record<string, string>>])[] = [
-  ['nullText', LABELS.null, { 'Empty cells': '', NULL: 'NULL', null: 'null', '\\N': '\\N' }],
+  ['nullText', LABELS.null, { 'Empty cells': '', ...asChoices(['NULL', 'null', '\\N', ...MISSING_WORDS]) }],
   ['decimal', LABELS.decimal, { Comma: ',', Point: '.' }],
+  ['dateFormat', LABELS['date-format'], asChoices(DATE_FORMATS)],
   ['from', LABELS.from, { Console: 'console', Shell: 'shell', Other: 'other' }],
   ['separator', LABELS.colsep, { Comma: ',', 'Comma and space': ', ', Semicolon: ';', Tab: '\t' }],
-  ['encoding', LABELS.encoding, Object.fromEntries(ENCODINGS.map((name) => [name, name]))],
+  ['encoding', LABELS.encoding, asChoices(ENCODINGS)],
 ]
 
 interface ImportInit {
@@ -101,6 +131,12 @@ function ImportDialog({
   const isReady =
     plan !== undefined && !isChecking && !error && (plan.doubts.length === 0 || accepted === plan)
 
+  const [areOptionsOpen, setOptionsOpen] = useState(false)
+  // Not for doubts, because the options would push them and the preview out of sight.
+  useEffect(() => {
+    if (Object.values(LABELS).some((label) => error?.includes(`"${label}`))) setOptionsOpen(true)
+  }, [error])
+
   const change = (changed: Format): void => {
     setFormat({ ...format, ...changed })
     setProblem(undefined)
@@ -128,7 +164,7 @@ function ImportDialog({
         existing ? await rowsOf(connection, sql) : [],
       )
       const { rows, caveats } = importSummary(target, plan.count, await write(target, statements))
-      say(`Imported ${rows}${plan.assumedEncoding ? `, read as ${plan.assumedEncoding}` : ''}${caveats}`)
+      say(`Imported ${rows}${caveats}`)
       done(isClosed() ? undefined : name.trim())
       close()
     } catch (error) {
@@ -183,7 +219,7 @@ function ImportDialog({
               </button>
             </p>
           )}
-          <details>
+          <details open={areOptionsOpen} onToggle={({ currentTarget }) => setOptionsOpen(currentTarget.open)}>
             <summary>Options</summary>
             <div class="pairs">
               <Field label={LABELS.skip}>
@@ -259,7 +295,7 @@ function usePlan(file: File | undefined, options: ImportOptions): Planned & { re
   useEffect(() => {
     if (file === undefined) return
     const { signal } = check
-    void planImport(() => chunksOf(file, signal), parse, { ...options, option })
+    void planImport(() => chunksOf(file, signal), parse, { ...options, option, fileName: file.name })
       .then(
         (plan) => ({ plan }),
         // An invalid mapping can only be corrected in the preview.

@@ -5,8 +5,8 @@
  */
 import { planCsvImport } from './csv/plan.ts'
 import type { CsvParse } from './csv/rows.ts'
-import { encodingOf, type FileBytes, textsOf } from './encoding.ts'
-import { asFlag, Findings } from './findings.ts'
+import { checkNotWorkbook, type FileBytes, textsOf } from './encoding.ts'
+import { asFlag, Findings, invalidCsv } from './findings.ts'
 import { planJsonImport } from './json/plan.ts'
 import { isJson, jsonRecords } from './json/records.ts'
 import type { ImportOptions, ImportPlan } from './types.ts'
@@ -21,19 +21,26 @@ export async function planImport(
 ): Promise<ImportPlan> {
   const ofFile = new Findings()
   const { option = asFlag } = options
-  const encoding = options.encoding ?? (await encodingOf(bytes, ofFile, option))
-  const assumedEncoding =
-    options.encoding === undefined && encoding === 'windows-1252' ? 'Windows-1252' : undefined
-  const texts = (): AsyncGenerator<string> => textsOf(bytes, encoding, { option })
+  await checkNotWorkbook(bytes)
+  const texts = (): AsyncGenerator<string> => textsOf(bytes, options.encoding, option)
   let sample = ''
   for await (const text of texts()) {
     sample += text.slice(0, SAMPLE_CHARS)
     if (sample.length >= SAMPLE_CHARS) break
   }
-  const plan =
-    options.separator === undefined && isJson(sample)
-      ? await planJsonImport(() => jsonRecords(texts()), options)
-      : await planCsvImport({ texts, sample }, parse, options, ofFile)
+  const plan = readsAsJson(sample, options)
+    ? await planJsonImport(() => jsonRecords(texts()), options)
+    : await planCsvImport({ texts, sample }, parse, options, ofFile)
   const [notes, doubts] = [ofFile.messages('note'), ofFile.messages('doubt')]
-  return { ...plan, assumedEncoding, notes: [...notes, ...plan.notes], doubts: [...doubts, ...plan.doubts] }
+  return { ...plan, notes: [...notes, ...plan.notes], doubts: [...doubts, ...plan.doubts] }
+}
+
+/** The content decides only where the name does not. */
+function readsAsJson(sample: string, { fileName = '', separator, option = asFlag }: ImportOptions): boolean {
+  if (/\.(?:json[lc5]?|ndjson)$/i.test(fileName)) return true
+  if (separator !== undefined || !isJson(sample)) return false
+  if (!/\.[ct]sv$/i.test(fileName)) return true
+  throw invalidCsv(
+    `line 1 begins like JSON, but the file is named as CSV: rename it to .json, or name its separator with ${option('colsep')}`,
+  )
 }

@@ -18,9 +18,13 @@ export interface ImportLayout {
 }
 
 export interface ImportOptions extends HeaderOptions, ValueOptions {
+  /** The file's name. A known extension decides the format. */
+  readonly fileName?: string | undefined
+  /** For the `rqlite` shell: a CSV's new columns are TEXT, spaces stay, and short rows are padded. */
+  readonly actsAsRqlite?: boolean | undefined
   /** The field separator. @default detected */
   readonly separator?: string | undefined
-  /** The character encoding. @default UTF-8, UTF-16 or Windows-1252, as detected */
+  /** The encoding of a file without a byte-order mark. @default utf-8 */
   readonly encoding?: string | undefined
 }
 
@@ -28,8 +32,6 @@ export interface ImportPlan extends ImportLayout {
   /** Whether the table has to be created. */
   readonly isNew: boolean
   readonly separator: string
-  /** The encoding, if it is only a guess. */
-  readonly assumedEncoding: string | undefined
   readonly count: number
   readonly preview: readonly ImportedRow[]
   readonly notes: readonly string[]

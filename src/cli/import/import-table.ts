@@ -44,8 +44,6 @@ export interface ImportOutput {
   remark(text: string): unknown
   /** For notes, which scripts for rqlite do not get. */
   explain(text: string): unknown
-  /** For notes that everybody must see. */
-  warn(text: string): unknown
   reportSqlError(message: string, place: string | undefined): unknown
 }
 
@@ -58,7 +56,11 @@ export async function importTable(
   const { path, table, acceptsDoubts, isDryRun } = command
   const { signal } = call
   const columns = await columnsOf(call, table)
-  const plan = await planImport(() => createReadStream(path, { signal }), parse, { ...command, columns })
+  const plan = await planImport(() => createReadStream(path, { signal }), parse, {
+    ...command,
+    columns,
+    fileName: path,
+  })
   if (plan.doubts.length > 0 && !acceptsDoubts) {
     const lines = [
       'nothing was imported, because:',
@@ -76,12 +78,10 @@ export async function importTable(
   if ('message' in written) {
     await output.reportSqlError(written.message, written.place)
     await output.explain(written.consequence)
-    if (plan.assumedEncoding) await output.warn(`the file was read as ${plan.assumedEncoding}`)
     return false
   }
   await output.remark(describe(job, written))
-  for (const note of [...plan.doubts, ...plan.notes])
-    await (plan.assumedEncoding ? output.warn(note) : output.explain(note))
+  for (const note of [...plan.doubts, ...plan.notes]) await output.explain(note)
   return true
 }
 
@@ -164,12 +164,13 @@ async function columnsOf(call: SqlCall, table: string): Promise<ImportOptions['c
 const PREVIEW_CHARS = 40
 
 /** Shows values as SQL literals, which tell `12.5` from `'12,5'`, and NULL from `''`. */
-function previewOf({ header, targets, preview }: ImportPlan): string {
+function previewOf({ header, isNew, targets, preview }: ImportPlan): string {
   const short = (text: string): string =>
     text.length > PREVIEW_CHARS ? `${text.slice(0, PREVIEW_CHARS)}…` : text
-  const columns = targets.map(
-    (column, i) => `${short(header?.fields[i] || `column ${i + 1}`)} → ${column?.name ?? '(left out)'}`,
-  )
+  const columns = targets.map((column, i) => {
+    const target = column && isNew ? `${column.name} ${column.type}`.trimEnd() : column?.name
+    return `${short(header?.fields[i] || `column ${i + 1}`)} → ${target ?? '(left out)'}`
+  })
   const rows = preview.map(({ values }) =>
     values.map((value, i) => (targets[i] ? short(importedLiteral(value)) : '')),
   )
@@ -177,12 +178,11 @@ function previewOf({ header, targets, preview }: ImportPlan): string {
 }
 
 function describe({ command: { table, isDryRun }, plan, target }: ImportJob, { inserted }: Written): string {
-  const { count, isNew, targets, separator, assumedEncoding } = plan
+  const { count, isNew, targets, separator } = plan
   const { length } = targets.filter(Boolean)
   const into = isNew ? `the new table ${table}, with ${length} ${length === 1 ? 'column' : 'columns'}` : table
   const how = separator === ',' ? '' : `, separated by ${separator === '\t' ? 'tabs' : separator}`
   const verb = isDryRun ? 'would be imported' : 'imported'
-  const read = assumedEncoding ? `, read as ${assumedEncoding}` : ''
   const { rows, caveats } = importSummary(target, count, inserted)
-  return `${rows} ${verb} into ${into}${how}${read}${caveats}`
+  return `${rows} ${verb} into ${into}${how}${caveats}`
 }

@@ -4,19 +4,12 @@
  */
 import { readFileSync } from 'node:fs'
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import {
-  DebrosError,
-  decodeKeyFile,
-  formatDuration,
-  formatHostPort,
-  hostKind,
-  parseHostPort,
-} from '../../base/index.ts'
+import { DebrosError, formatDuration, formatHostPort, hostKind, parseHostPort } from '../../base/index.ts'
 import type { Environment } from '../../base/system/index.ts'
 import { apiOption, defaultApis, LOCAL_APIS } from '../connect/api-options.ts'
 import { asPrefix, nodesOf, REQUEST_TIMEOUT_MS } from '../http/connection.ts'
 import { Endpoint } from '../http/endpoint.ts'
-import { namespaceNamed, timeoutMs } from '../option-values.ts'
+import { decodeGivenFile, namespaceNamed, timeoutMs } from '../option-values.ts'
 
 export type ShellName = 'debros shell' | 'rqlite'
 
@@ -133,7 +126,8 @@ export function resolveShellOptions(command: Command, env: Environment): ShellOp
 export function createEndpoint(options: ShellOptions): Endpoint {
   const { api, host, port, scheme, prefix, user, alternatives = [], insecure = false } = options
   const nodes = api === undefined ? { scheme, hosts: [formatHostPort({ host, port })], prefix } : nodesOf(api)
-  const read = (path: string | undefined): string | undefined => path && decodeKeyFile(readFileSync(path))
+  const read = (path: string | undefined): string | undefined =>
+    path && decodeGivenFile(path, readFileSync(path))
   const [ca, cert, key] = [read(options.caCert), read(options.clientCert), read(options.clientKey)]
   return new Endpoint({
     ...nodes,
@@ -150,7 +144,8 @@ function userOf(
   env: Environment,
 ): string | undefined {
   const given =
-    user ?? (userFile === undefined ? env.DEBROS_USER : decodeKeyFile(readFileSync(userFile)).trim())
+    user ??
+    (userFile === undefined ? env.DEBROS_USER : decodeGivenFile(userFile, readFileSync(userFile)).trim())
   if (given === undefined || given.includes(':')) return given
   throw new DebrosError('SHELL_INPUT_INVALID', 'a user is given as name:password')
 }

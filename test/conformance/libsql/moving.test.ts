@@ -1,5 +1,5 @@
 /** Apps on Drizzle and Prisma move from PostgreSQL by the steps of docs/moving.md, and then give the same answers. */
-import { chmodSync, cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { chmodSync, cpSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import pg from 'pg'
 import { beforeAll, describe, expect, test } from 'vitest'
@@ -59,7 +59,8 @@ describe('moving an app', { tags: 'release', timeout: TIMEOUT_MS }, () => {
       const edit = (change) => writeFileSync(schema, change(readFileSync(schema, 'utf8')))
       const rewrite = (kind) => {
         cpSync(join(folder, kind), folder, { recursive: true })
-        if (orm === 'prisma') cpSync(join(folder, 'schema.prisma'), schema)
+        mkdirSync(dirname(schema), { recursive: true })
+        if (orm === 'prisma') renameSync(join(folder, 'schema.prisma'), schema)
       }
       mkdirSync(folder)
       return { folder, sh, edit, rewrite }
@@ -96,7 +97,7 @@ describe('moving an app', { tags: 'release', timeout: TIMEOUT_MS }, () => {
     await expect(moves.sh(plan)).rejects.toThrow(
       /allow rounding:\n {2}users.balance.*\n\n.*allow lost-fractions:\n {2}users.joined_at: 1 value has[^\n]*\n\nYou can/,
     )
-    expect(await moves.sh(load)).toMatch(/valid_until .* unixepoch\n.*recorded as applied/s)
+    expect(await moves.sh(load)).toMatch(/valid_until .* unixepoch .*recorded as applied/s)
     expect(await expectSame('use')).toMatch(
       /valid: \[\{"id":3,[^{]*\n.*next id: \[\{"id":5.*duplicate: "rejected"/s,
     )
