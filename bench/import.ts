@@ -38,6 +38,7 @@ for (const rows of SIZES) {
     join(import.meta.dirname, '../dist/cli/main.js'),
     'import',
     url,
+    '--as=real',
     '--api',
     `${cluster.nodes[0]?.url}`,
   ]
