@@ -216,6 +216,15 @@ describe('a plain copy', () => {
     expect(await query('SELECT (SELECT sum(n) FROM top), (SELECT sum(n) FROM listed)')).toEqual([[3, 7]])
   })
 
+  test('NULLS NOT DISTINCT holds', async () => {
+    const { load, query } = await source(
+      'nulls',
+      'CREATE TABLE t (a int, b int, UNIQUE NULLS NOT DISTINCT (a, b)); INSERT INTO t VALUES (1, NULL), (1, 0)',
+    )
+    expect(await load()).toMatch(/^exit 0/)
+    await expect(query('INSERT INTO t VALUES (1, NULL)')).rejects.toThrow('UNIQUE')
+  })
+
   test('a char may refer to a varchar', async () => {
     const { load, query } = await source(
       'padded',

@@ -30,7 +30,8 @@ export function checkConstraints(
     if (!index.isUnique) continue
     if (!target.uniques.some((unique) => covers(unique, index, namesAt)))
       notes.lose('unique index', index, `${LACKS} ${index.definition}`)
-    else if (index.isStricter) notes.lose('NULLS NOT DISTINCT or collation of a unique key', index)
+    else if (index.hasEqualNulls || index.hasLooseCollation)
+      notes.lose('NULLS NOT DISTINCT or collation of a unique key', index)
   }
 
   const checks = [...target.checks]

@@ -52,8 +52,10 @@ export interface SourceIndex {
   /** Whether it is a valid B-tree or hash index. */
   readonly isUsable: boolean
   readonly isDeferrable: boolean
-  /** Whether it takes NULLs as equal, or has a collation under which different texts are equal. */
-  readonly isStricter: boolean
+  /** Whether it is unique with NULLS NOT DISTINCT, and a key can be NULL. */
+  readonly hasEqualNulls: boolean
+  /** Whether it is unique with a collation under which different texts are equal. */
+  readonly hasLooseCollation: boolean
   /** For each key, its column's number, or 0 for an expression. */
   readonly columns: readonly number[]
   readonly keys: readonly string[]
@@ -188,9 +190,9 @@ const INDEXES = `
 SELECT indrelid AS "table", relname AS name, pg_get_indexdef(indexrelid) AS definition,
   indisprimary AS "isPrimary", indisunique AS "isUnique",
   amname IN ('btree', 'hash') AND indisvalid AS "isUsable", NOT indimmediate AS "isDeferrable",
-  indisunique AND (coalesce((to_jsonb(i) ->> 'indnullsnotdistinct')::boolean, false) AND (indexprs IS NOT NULL
-      OR EXISTS (SELECT FROM pg_attribute WHERE attrelid = indrelid AND attnum = ANY (indkey) AND NOT attnotnull))
-    OR EXISTS (SELECT FROM pg_collation WHERE oid = ANY (indcollation) AND NOT collisdeterministic)) AS "isStricter",
+  indisunique AND coalesce((to_jsonb(i) ->> 'indnullsnotdistinct')::boolean, false) AND (indexprs IS NOT NULL
+      OR EXISTS (SELECT FROM pg_attribute WHERE attrelid = indrelid AND attnum = ANY (indkey) AND NOT attnotnull)) AS "hasEqualNulls",
+  indisunique AND EXISTS (SELECT FROM pg_collation WHERE oid = ANY (indcollation) AND NOT collisdeterministic) AS "hasLooseCollation",
   ARRAY(SELECT pg_get_indexdef(indexrelid, k, false) FROM generate_series(1, indnkeyatts) k) AS keys,
   pg_get_expr(indpred, indrelid) AS predicate,
   ARRAY(SELECT refobjsubid FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = indexrelid

@@ -177,17 +177,27 @@ class PlainPlanner {
     }
     const unfolded = isUnique ? await this.#unfolded(table, [...keys, ...conditions]) : undefined
     if (unfolded !== undefined) notes.stop('lost-constraints', index.name, `it is kept, but ${unfolded}`)
-    if (index.isStricter) notes.lose('NULLS NOT DISTINCT or collation of a unique key', index)
+    if (index.hasLooseCollation) notes.lose('collation of a unique key', index)
     if (index.isDeferrable) notes.leave('DEFERRABLE of a unique key', index.name, definition)
     if (isKey) return []
-    let name = RESERVED_NAME.test(index.name) ? `index_${index.name}` : index.name
+    const where = conditions.map((condition) => ` WHERE ${condition?.sql}`).join('')
+    const create = (list: readonly string[]): string =>
+      `CREATE ${isUnique ? 'UNIQUE ' : ''}INDEX ${this.#newName(index.name)} ON ${quoteIdentifier(table.name)} (${list.join(', ')})${where}`
+    const usual = create(keys.map((key, at) => `${key?.sql}${descending[at] ? ' DESC' : ''}`))
+    if (!index.hasEqualNulls) return [usual]
+    // Queries and foreign keys cannot use the second index, so it does not replace the first.
+    const neverNull = keys.map((key, at) => {
+      const collation = columnsAt(table, [index.columns[at] ?? 0])[0]?.mapping.collation ?? 'BINARY'
+      return `${key?.sql} IS NULL, ifnull(${key?.sql}, 0) COLLATE ${collation}`
+    })
+    return [usual, create(neverNull)]
+  }
+
+  #newName(wanted: string): string {
+    let name = RESERVED_NAME.test(wanted) ? `index_${wanted}` : wanted
     while (this.#names.has(foldCase(name))) name += '_'
     this.#names.add(foldCase(name))
-    const list = keys.map((key, at) => `${key?.sql}${descending[at] ? ' DESC' : ''}`).join(', ')
-    const where = conditions.map((condition) => ` WHERE ${condition?.sql}`).join('')
-    return [
-      `CREATE ${isUnique ? 'UNIQUE ' : ''}INDEX ${quoteIdentifier(name)} ON ${quoteIdentifier(table.name)} (${list})${where}`,
-    ]
+    return quoteIdentifier(name)
   }
 }
 
