@@ -7,4 +7,6 @@ const {
   TURSO_AUTH_TOKEN: authToken,
   TIMESTAMP_FORMAT: timestampFormat,
 } = process.env
-export const db = new PrismaClient({ adapter: new PrismaLibSql({ url, authToken }, { timestampFormat }) })
+export const db = new PrismaClient({
+  adapter: new PrismaLibSql({ url, authToken, intMode: 'bigint' }, { timestampFormat }),
+})
