@@ -216,6 +216,32 @@ describe('a plain copy', () => {
     expect(await query('SELECT (SELECT sum(n) FROM top), (SELECT sum(n) FROM listed)')).toEqual([[3, 7]])
   })
 
+  test('what would only seem to be carried over is a loss', async () => {
+    const { load, query } = await source(
+      'seeming',
+      `CREATE DOMAIN positive AS int CONSTRAINT of_element CHECK (VALUE > 0); CREATE SCHEMA other;
+      CREATE TABLE t (at timestamptz PRIMARY KEY DEFAULT now(), list positive[], code numeric CONSTRAINT spelled UNIQUE,
+        f float8, whole int GENERATED ALWAYS AS (f * 100) STORED, r real CONSTRAINT widened CHECK (r > 0.1) CHECK (r < 0.5),
+        q numeric(18,8), wide numeric(18,8) GENERATED ALWAYS AS (q * q) STORED);
+      CREATE TABLE other.heir (UNIQUE (f)) INHERITS (t); ALTER TABLE other.heir ADD PRIMARY KEY (at);
+      CREATE TABLE p (n int, m int) PARTITION BY RANGE (n); CREATE TABLE part PARTITION OF p (m NOT NULL) DEFAULT;
+      INSERT INTO t (at, f, r, q) VALUES ('2020-01-01Z', 0.125, 0.1, 6000)`,
+    )
+    const flags = '--as minor-units --as t.code=text --as unixepoch'
+    const [, stops] = (await load(flags)).split('needs your decision')
+    expect([...stops.matchAll(/^ {2}([\w.]+)/gm)].map(([, name]) => name).sort()).toEqual([
+      'of_element',
+      'other.heir',
+      'public.part.m',
+      'spelled',
+      't.whole',
+      't.wide',
+      'widened',
+    ])
+    expect(await load(`${flags} --allow lost-constraints`)).toMatch(/^exit 0/)
+    expect(await query('INSERT INTO t DEFAULT VALUES RETURNING abs(at - unixepoch()) < 9')).toEqual([[1]])
+  })
+
   test('NULLS NOT DISTINCT holds', async () => {
     const { load, query } = await source(
       'nulls',
@@ -313,6 +339,37 @@ describe("an app's schema", () => {
     expect(await query('SELECT price, (SELECT count(*) FROM debros_migrations) FROM notes LIMIT 1')).toEqual([
       [151, 3],
     ])
+  })
+
+  test('stops for what only resembles the source', async () => {
+    const { load, postgres } = await source(
+      'resembling',
+      `CREATE TABLE p (code text PRIMARY KEY, alt text UNIQUE, slug text, twice text GENERATED ALWAYS AS (code || code) STORED);
+      CREATE UNIQUE INDEX folded ON p (lower(alt)); INSERT INTO p VALUES ('a', 'É', 'own');
+      CREATE TABLE c (a text CONSTRAINT updated REFERENCES p ON UPDATE CASCADE, b text CONSTRAINT elsewhere REFERENCES p (alt),
+        c text CONSTRAINT deferred REFERENCES p INITIALLY DEFERRED, d text REFERENCES p ON DELETE RESTRICT)`,
+      project(
+        `CREATE TABLE p (code TEXT PRIMARY KEY, alt TEXT UNIQUE, slug TEXT AS (lower(alt)), twice TEXT AS (code));
+        CREATE UNIQUE INDEX folded ON p (lower(alt)); CREATE VIRTUAL TABLE search USING fts5(alt); CREATE TABLE audit (n);
+        CREATE TRIGGER mixed AFTER INSERT ON p BEGIN INSERT INTO search VALUES (new.alt); INSERT INTO audit VALUES (1); END;
+        CREATE TRIGGER gone AFTER DELETE ON p BEGIN DELETE FROM search WHERE alt = old.alt; END;
+        CREATE TABLE c (a TEXT REFERENCES p, b TEXT REFERENCES p, c TEXT REFERENCES p, d TEXT REFERENCES p)`,
+      ),
+    )
+    const [, stops] = (await load()).split('needs your decision')
+    expect([...stops.matchAll(/^ {2}([\w.]+)/gm)].map(([, name]) => name).sort()).toEqual([
+      'deferred',
+      'elsewhere',
+      'folded',
+      'p.code',
+      'p.slug',
+      'search',
+      'updated',
+    ])
+    const flags = '--allow lost-columns,lost-constraints,unfilled-indexes'
+    expect(await load(flags)).toMatch(/^exit 1.*may compute other values for "twice"/s)
+    await postgres.query('DELETE FROM p')
+    expect(await load(flags)).toMatch(/^exit 0/)
   })
 
   test('stops for all that it lacks, and for a row that it rejects', async () => {

@@ -12,6 +12,7 @@ const NUMBER = /^(?:0|-?[1-9]\d*|-?(?:0|[1-9]\d*)?\.\d+|-?[1-9](?:e[-+]|\.\d+e[-
 export const MISSING_WORDS: readonly string[] = ['NA', 'N/A', 'n/a', '#N/A', 'NaN', 'nan', 'None', '-']
 /** A column with more distinct words is text that happens to have numbers, such as sizes. */
 const WORDS_MAX = 3
+const NOT_AN_AMOUNT = /version|release|section|code/i
 const PHONE = /^\d{3}(?: \d{3}){2,}$/
 
 interface Cell {
@@ -107,8 +108,9 @@ export class NewColumn {
     // `1,5` may be a list, and `10.100.200.250` an address. One stray `1,5` must not make `2.125` thousands.
     const isSure = isReal && (mark === '.' || hasBothMarks || (separator === ';' && !hasPoint))
     if (respelled && !isSure) return { ...respelled, what: 'either a number or a code', remedy }
-    // Amounts have a fixed count of decimals. Versions do not, and 1.10 would become 1.1.
-    if (padded && scales.size > 1) return { ...padded, what: 'a final zero that a number would lose', remedy }
+    // Amounts have a fixed count of decimals. Versions need not, and 1.10 would become 1.1.
+    if (padded && (scales.size > 1 || NOT_AN_AMOUNT.test(this.#name)))
+      return { ...padded, what: 'a final zero that a number would lose', remedy }
     return undefined
   }
 }

@@ -130,7 +130,7 @@ async function openCsv(
   const isExport = from === 'console' || from === 'shell'
   const isTabbed = /\.tsv$/i.test(options.fileName ?? '') && !found.isNamed && sample.includes('\t')
   const separator = options.separator ?? (isExport ? ',' : isTabbed ? '\t' : found.separator)
-  const trims = !isExport && !options.actsAsRqlite && isSpaced(sample, separator)
+  const trims = !isExport && !options.actsAsRqlite && isSpaced(sample, separator, options.skip)
   async function* read(findings?: Findings): AsyncGenerator<NumberedRow> {
     let before = -1
     let width = 0

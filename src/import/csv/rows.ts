@@ -86,14 +86,18 @@ export function separatorOf(sample: string, columns?: readonly string[]): CsvSep
   return { separator: columns === undefined ? guess : fitted(guess, lines, columns), isNamed: false }
 }
 
-/** Whether the file is written like `a, b, c`, judged by the first line that has the separator. */
-export function isSpaced(sample: string, separator: string): boolean {
+/** Whether the file is written like `a, b, c`, judged by the first two lines after `skip` that have the separator. */
+export function isSpaced(sample: string, separator: string, skip = 0): boolean {
   const lines = sample
     .replaceAll(/"[^"]*"/g, '_')
     .replace(SEPARATOR_LINE, '')
-    .split(/[\r\n]/)
-  const [, ...others] = lines.find((line) => line.includes(separator))?.split(separator) ?? []
-  return others.length > 0 && others.every((field) => field.startsWith(' '))
+    .split(/\r\n?|\n/)
+  const first = lines
+    .slice(skip)
+    .filter((line) => line.includes(separator))
+    .slice(0, 2)
+  const fields = first.flatMap((line) => line.split(separator).slice(1))
+  return fields.length > 0 && fields.every((field, at) => field.startsWith(' ') || (at > 0 && field === ''))
 }
 
 const SEPARATORS = [',', ';', '\t', '|'] as const

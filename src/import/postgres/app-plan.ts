@@ -17,15 +17,19 @@ export async function planIntoApp(planning: Planning, app: AppSchema): Promise<S
   )
   const unfed = virtual.filter(({ name, sql }) => {
     const hasContent = fed.has(foldCase(name)) && /^(?:fts[345]|rtree(?:_i32)?|geopoly)$/.test(moduleOf(sql))
-    return hasContent && !feeding.some((trigger) => writtenBy(trigger).includes(foldCase(name)))
+    return hasContent && !feeding.some((one) => firesOnInsert(one) && writtenBy(one).includes(foldCase(name)))
   })
   for (const { name } of unfed)
-    notes.stop('unfilled-indexes', name, 'it names no content table, and no trigger writes only to it')
+    notes.stop(
+      'unfilled-indexes',
+      name,
+      'it names no content table, and no trigger on INSERT writes only to it',
+    )
 
   const tables: PlannedTable[] = []
   for (const table of planning.tables.values()) {
     const target = app.tables.get(foldCase(table.name)) as AppTable // the plan has only those that the app has
-    checkConstraints(planning, table, target)
+    await checkConstraints(planning, table, target)
     const primary = catalog.indexes.find((index) => index.table === table.source.oid && index.isPrimary)
     const key = columnsAt(table, primary?.columns ?? [])
     const sequence = key.length === 1 && target.hasCounter ? key[0]?.sequence : undefined
@@ -74,6 +78,10 @@ function readsItsTable({ sql }: SchemaObject): boolean {
   const names = (at: number): boolean =>
     words[at]?.word === 'content' && words[at + 1]?.symbol === '=' && !!words[at + 2]?.name
   return /^fts[45]$/.test(moduleOf(sql)) && words.some((_, at) => names(at))
+}
+
+function firesOnInsert({ sql }: SchemaObject): boolean {
+  return wordsOf(sql).find(({ word }) => ['insert', 'update', 'delete'].includes(word))?.word === 'insert'
 }
 
 /** The tables that a trigger's statements change, in lower case. */

@@ -32,9 +32,12 @@ export interface AppTable {
   readonly uniques: readonly AppUnique[]
   readonly foreignKeys: readonly {
     readonly parent: string
-    readonly columns: string[]
+    /** Each column and that of its parent, with a space between them. */
+    readonly pairs: readonly string[]
+    readonly onUpdate: string
     readonly onDelete: string
   }[]
+  readonly hasDeferredKeys: boolean
   /** The columns that each CHECK names. */
   readonly checks: readonly (readonly string[])[]
   readonly hasCounter: boolean
@@ -86,12 +89,14 @@ function readTable(
   const rows = builder.texts(
     `SELECT name, upper(type), "notnull", pk, hidden FROM pragma_table_xinfo(${table})`,
   )
-  const columns = rows.map(([column = '', type = '', notNull, pk, hidden]): AppColumn => {
+  const key = rows.flatMap(([column = '', , , pk]) => (pk === '0' ? [] : foldCase(column)))
+  const columns = rows.map(([column = '', type = '', notNull, , hidden]): AppColumn => {
     // A compound takes its collation from the first SELECT.
     const sample = `SELECT ${quoteIdentifier(column)} AS v FROM ${quoteIdentifier(name)} WHERE 0 UNION ALL SELECT 'a'`
     return {
       ...{ name: column, type, affinity: affinityOf(type), mode: modeOf(column) },
-      isRequired: notNull !== '0' || pk !== '0',
+      // Any other primary key admits NULL.
+      isRequired: notNull !== '0' || (type === 'INTEGER' && `${key}` === foldCase(column)),
       isGenerated: hidden !== '0',
       isCaseless: builder.texts(`${sample} UNION SELECT 'A'`).length === 1,
     }
@@ -117,7 +122,6 @@ function readTable(
       const conditions = columnsIn(words.slice(opening + list.length + 2))
       return { columns: plain, computed, conditions }
     })
-  const key = rows.flatMap(([column = '', , , pk]) => (pk === '0' ? [] : foldCase(column)))
   const words = wordsIn(name)
   return {
     ...{ name, columns },
@@ -125,9 +129,17 @@ function readTable(
     uniques: [...uniques, ...(key.length > 0 ? [{ columns: key, computed: [], conditions: [] }] : [])],
     foreignKeys: builder
       .texts(
-        `SELECT lower("table"), json_group_array(lower("from")), on_delete FROM pragma_foreign_key_list(${table}) GROUP BY id`,
+        `SELECT lower(k."table"), on_update, on_delete, json_group_array(lower(k."from" || ' ' ||
+          ifnull(k."to", (SELECT name FROM pragma_table_info(k."table") WHERE pk = k.seq + 1))))
+        FROM pragma_foreign_key_list(${table}) k GROUP BY id`,
       )
-      .map(([parent = '', from = '', onDelete = '']) => ({ parent, columns: JSON.parse(from), onDelete })),
+      .map(([parent = '', onUpdate = '', onDelete = '', pairs = '']) => ({
+        parent,
+        onUpdate,
+        onDelete,
+        pairs: JSON.parse(pairs),
+      })),
+    hasDeferredKeys: words.some(({ word }) => word === 'deferred'),
     checks: words.flatMap(({ word }, at) =>
       word === 'check' ? [columnsIn(inParentheses(words, at + 1))] : [],
     ),

@@ -17,6 +17,8 @@ interface Heir {
   readonly isOwn: boolean
   /** The columns that the ancestor lacks. */
   readonly extraColumns: readonly string[]
+  /** The unique keys that the ancestor lacks. */
+  readonly extraKeys: readonly string[]
 }
 
 export interface SourceColumn {
@@ -100,6 +102,7 @@ export interface SourceCatalog {
   readonly columns: readonly SourceColumn[]
   readonly indexes: readonly SourceIndex[]
   readonly constraints: readonly SourceConstraint[]
+  readonly partitionsNotNull: readonly Omit<LeftBehind, 'kind'>[]
   readonly others: readonly LeftBehind[]
 }
 
@@ -115,6 +118,9 @@ const inSchemas = (column: string): string =>
   `${column} IN (SELECT oid FROM pg_namespace WHERE nspname = ANY ($1))`
 const isOwn = (catalog: string, oid: string): string =>
   `NOT EXISTS (SELECT FROM pg_depend WHERE classid = '${catalog}'::regclass AND objid = ${oid} AND deptype = 'e')`
+
+const uniqueKeysOf = (table: string): string =>
+  `SELECT substring(pg_get_indexdef(indexrelid) FROM ' USING .*') FROM pg_index WHERE indisunique AND indrelid = ${table}`
 
 export function readTables(source: PostgresSource, schemas: readonly string[]): Promise<SourceTable[]> {
   return source.rows(
@@ -137,7 +143,8 @@ export function readHeirs(
       UNION SELECT inhrelid, own AND inhrelid <> ALL ($2) FROM heir JOIN pg_inherits ON inhparent = heir.oid)
     SELECT oid, oid::regclass::text AS reference, bool_and(own) AS "isOwn",
       ARRAY(SELECT attname::text FROM pg_attribute WHERE attrelid = heir.oid AND attnum > 0 AND NOT attisdropped
-        EXCEPT SELECT attname::text FROM pg_attribute WHERE attrelid = $1) AS "extraColumns"
+        EXCEPT SELECT attname::text FROM pg_attribute WHERE attrelid = $1) AS "extraColumns",
+      ARRAY(${uniqueKeysOf('heir.oid')} EXCEPT ${uniqueKeysOf('$1')}) AS "extraKeys"
     FROM heir WHERE oid <> $1 GROUP BY oid`,
     oid,
     listed.map((table) => table.oid),
@@ -204,7 +211,8 @@ WHERE indrelid IN ${WITH_PARTITIONS} AND NOT relispartition AND NOT indisexclusi
 const CONSTRAINTS = `
 WITH RECURSIVE typed ("table", number, type) AS (
   SELECT attrelid, attnum, atttypid FROM pg_attribute WHERE attrelid = ANY ($1) AND attnum > 0 AND NOT attisdropped
-  UNION ALL SELECT "table", number, typbasetype FROM typed JOIN pg_type t ON t.oid = type AND typtype = 'd')
+  UNION ALL SELECT "table", number, CASE typtype WHEN 'd' THEN typbasetype ELSE typelem END
+  FROM typed JOIN pg_type t ON t.oid = type AND (typtype = 'd' OR typcategory = 'A'))
 SELECT coalesce("table", conrelid) AS "table", conname AS "ownName",
   format('%s on %s', conname, coalesce("table", conrelid)::regclass) AS name,
   format('ALTER %s ADD CONSTRAINT %I %s', CASE contypid WHEN 0 THEN 'TABLE ' || conrelid::regclass ELSE 'DOMAIN ' || contypid::regtype END,
@@ -222,6 +230,13 @@ WHERE type IS NOT NULL OR conrelid IN ${WITH_PARTITIONS} AND conparentid = 0 AND
   AND to_jsonb(c) ->> 'conenforced' IS DISTINCT FROM 'false'
   AND (contype IN ('f', 'c') OR contype = 'n' AND NOT convalidated OR conindid IN (SELECT indexrelid FROM pg_index WHERE indisexclusion))
 ORDER BY conname`
+
+/** These are no rows of `pg_constraint` before PostgreSQL 18. */
+const PARTITIONS_NOT_NULL = `
+SELECT format('%s.%I', relid, own.attname) AS name,
+  format('ALTER TABLE %s ALTER %I SET NOT NULL', relid, own.attname) AS definition
+FROM unnest($1::oid[]) root, pg_partition_tree(root) JOIN pg_attribute own ON own.attrelid = relid AND own.attnotnull
+JOIN pg_attribute above ON above.attrelid = parentrelid AND above.attname = own.attname AND NOT above.attnotnull`
 
 const OTHERS = `
 SELECT CASE relkind WHEN 'v' THEN 'view' ELSE 'materialized view' END AS kind, c.oid::regclass::text AS name,
@@ -266,6 +281,7 @@ export async function readCatalog(
     columns: await source.rows(COLUMNS, oids),
     indexes: await source.rows(INDEXES, oids),
     constraints: await source.rows(CONSTRAINTS, oids),
+    partitionsNotNull: await source.rows(PARTITIONS_NOT_NULL, oids),
     others: await source.rows(OTHERS, schemas),
   }
 }

@@ -27,6 +27,11 @@ const UNSAFE: Exception = {
   when: (value) => `${value} NOT BETWEEN -9007199254740991 AND 9007199254740991`,
   what: "a size beyond 2^53, which Drizzle reads only from blob({ mode: 'bigint' })",
 }
+const ENCODED_TWICE: Exception = {
+  check: 'changed-values',
+  when: (value) => `to_json(${value})::text ~ '^"[[{]'`,
+  what: "JSON inside a JSON string, which Drizzle parses twice only on PostgreSQL. Unwrap it there with (column #>> '{}')::jsonb",
+}
 
 export function withForm(column: SourceColumn, { named, general, target }: ColumnChoices): PlannedColumn {
   const own = named === undefined ? undefined : formMapping(named, column)
@@ -70,6 +75,8 @@ function holds({ affinity }: AppColumn, { type, form }: Mapping, column: SourceC
 function fitted(mapping: Mapping, { base, category }: SourceColumn, { affinity, mode }: AppColumn): Mapping {
   if (mapping.kind === 'padded') return { ...UNPADDED, exceptions: [PADDED] }
   if (mapping.form === 'json' && affinity === 'numeric' && category !== 'A') return withNumbers(mapping)
+  if (/^SQLite(?:Text|Blob)Json$/.test(mode ?? '') && base.startsWith('json'))
+    return { ...mapping, exceptions: [ENCODED_TWICE] }
   const isReadAsNumber = mode === 'SQLiteInteger' || mode?.startsWith('SQLiteNumeric')
   return base === 'int8' && isReadAsNumber ? { ...mapping, exceptions: [UNSAFE] } : mapping
 }

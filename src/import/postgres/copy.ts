@@ -128,6 +128,8 @@ async function compare(
   if (count !== table.rows) throw new Error('its partitions or heirs have changed during the import; retry')
   if (expected?.count !== String(count))
     throw new Error(`the copy has ${count} rows, but the source has ${expected?.count}`)
-  if (expected.sum !== String(sum))
-    throw new Error("the checksum of the copy's values differs from the source's")
+  if (expected.sum === String(sum)) return
+  const computed = listOf(table.columns.filter(({ isComputed }) => isComputed))
+  const hint = computed && `. SQLite may compute other values for ${computed}`
+  throw new Error(`the checksum of the copy's values differs from the source's${hint}`)
 }

@@ -16,6 +16,8 @@ export interface Translation {
   readonly folded: readonly PlannedColumn[]
 }
 
+/** This leaves a product twelve digits before the point. Beyond 64 bits, SQLite silently goes on in floats. */
+const PRODUCT_SCALE_MAX = 6
 const EQUALITY = ['=', '<>']
 const ORDER = ['<', '<=', '>', '>=']
 const OF_TEXT: ReadonlyMap<string, string> = new Map(
@@ -62,7 +64,8 @@ function termOf(column: PlannedColumn): Term {
 
 function assigned(term: Term, column: PlannedColumn): Term {
   const target = termOf(column)
-  if (target.kind === 'integer' && term.kind === 'integer') return rescaled(term, target.scale ?? 0)
+  if (target.kind === 'integer')
+    return term.kind === 'integer' ? rescaled(term, target.scale ?? 0) : untranslatable()
   return target.isRounded || target.kind === 'padded' ? untranslatable() : (unify([term, target])[0] as Term)
 }
 
@@ -146,7 +149,7 @@ class Translator {
     if (type === 'numeric' && kind === 'real' && isDecimal) return term
     if (type !== 'float8' || (kind !== 'integer' && kind !== 'real')) return untranslatable()
     const [real = term] = unify([term, { sql: '', kind: 'real' }])
-    return kind === 'real' ? term : { sql: `CAST(${real.sql} AS REAL)`, kind: 'real' }
+    return kind === 'real' ? term : { sql: `CAST(${real.sql} AS REAL)`, kind: 'real', literal: term.literal }
   }
 
   #operator({ kind, name, lexpr, rexpr }: A_Expr): Term {
@@ -178,6 +181,7 @@ class Translator {
     if (operator !== '*' || !areAll('integer'))
       return { ...choice(both, (all) => `(${listOf(all, ` ${operator} `)})`), isDecimal }
     const scale = both.reduce((sum, term) => sum + (term.scale ?? 0), 0)
+    if (scale > PRODUCT_SCALE_MAX) return untranslatable()
     return { sql: `(${listOf(both, ' * ')})`, kind: 'integer', scale, isDecimal }
   }
 

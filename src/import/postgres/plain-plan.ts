@@ -4,7 +4,8 @@ import { ACTIONS, type SourceConstraint, type SourceIndex } from './catalog.ts'
 import { columnsAt, countOf, listOf, type PlannedColumn } from './columns.ts'
 import { defaultOf } from './defaults.ts'
 import { type Translation, translate } from './expressions.ts'
-import { isBeyondAscii, isNumeric } from './mapping.ts'
+import { scaleOf } from './forms.ts'
+import { isNumeric } from './mapping.ts'
 import type { NamedTable, PlannedTable, Planning, Statements } from './plan-notes.ts'
 
 /** A table such as `debros_rules` would open the others to end users. */
@@ -40,7 +41,13 @@ class PlainPlanner {
     for (const column of table.columns) {
       const computed = column.isGenerated ? await this.#generated(table, column, key) : undefined
       columns.push({ ...column, isComputed: computed !== undefined })
-      lines.push(await this.#column(table, column, column === counted, computed))
+      lines.push(
+        await this.#column(table, column, {
+          isCounted: column === counted,
+          isLoneKey: key.length === 1 && key[0] === column,
+          computed,
+        }),
+      )
     }
     if (key.length > 0 && counted === undefined) lines.push(`PRIMARY KEY (${listOf(key)})`)
     for (const one of catalog.constraints.filter((constraint) => constraint.table === oid))
@@ -54,8 +61,11 @@ class PlainPlanner {
   async #column(
     table: NamedTable,
     column: PlannedColumn,
-    isCounted: boolean,
-    computed?: string,
+    {
+      isCounted,
+      isLoneKey,
+      computed,
+    }: { isCounted: boolean; isLoneKey: boolean; computed: string | undefined },
   ): Promise<string> {
     const { source, notes } = this.#planning
     const { reference } = table.source
@@ -70,7 +80,8 @@ class PlainPlanner {
       )
     const parts = [
       name,
-      mapping.type,
+      // A lone INTEGER key would be the rowid, which ignores its default.
+      fallback !== undefined && isLoneKey && mapping.type === 'INTEGER' ? 'INT' : mapping.type,
       isCounted && 'PRIMARY KEY AUTOINCREMENT',
       column.isRequired && 'NOT NULL',
       mapping.collation && `COLLATE ${mapping.collation}`,
@@ -99,17 +110,13 @@ class PlainPlanner {
     return undefined
   }
 
-  /** Says how many values `lower` or `upper` would treat differently, if there are any. */
-  async #unfolded(
+  #unfolded(
     table: NamedTable,
     translations: readonly (Translation | undefined)[],
   ): Promise<string | undefined> {
-    const columns = [...new Set(translations.flatMap((one) => one?.folded ?? []))]
-    if (columns.length === 0) return undefined
-    const condition = columns.map((column) => isBeyondAscii(listOf([column]))).join(' OR ')
-    const count = await this.#planning.source.count(table.source.from, condition)
-    if (count === 0) return undefined
-    return `${countOf(count, 'row')} letters beyond ASCII in ${listOf(columns)}, which SQLite's lower() and upper() ignore`
+    return this.#planning.notes.unfolded(table, [
+      ...new Set(translations.flatMap((one) => one?.folded ?? [])),
+    ])
   }
 
   async #check(table: NamedTable, constraint: SourceConstraint): Promise<string[]> {
@@ -178,6 +185,8 @@ class PlainPlanner {
     const unfolded = isUnique ? await this.#unfolded(table, [...keys, ...conditions]) : undefined
     if (unfolded !== undefined) notes.stop('lost-constraints', index.name, `it is kept, but ${unfolded}`)
     if (index.hasLooseCollation) notes.lose('collation of a unique key', index)
+    if (isUnique && columnsAt(table, index.columns).some(isDecimalText))
+      notes.stop('lost-constraints', index.name, 'it is kept, but as text, 1.5 differs from 1.50')
     if (index.isDeferrable) notes.leave('DEFERRABLE of a unique key', index.name, definition)
     if (isKey) return []
     const where = conditions.map((condition) => ` WHERE ${condition?.sql}`).join('')
@@ -205,6 +214,10 @@ function columnIn({ columns }: NamedTable): (name: string) => PlannedColumn | un
   return (name) => columns.find((column) => column.name === name)
 }
 
+function isDecimalText(column: PlannedColumn): boolean {
+  return isNumeric(column) && column.mapping.type === 'TEXT' && scaleOf(column) !== 0
+}
+
 /** Whether values that are equal in PostgreSQL are equal in SQLite too, unlike 1.5 and 1.50 as text. */
 function comparesAlike(...both: [PlannedColumn, PlannedColumn]): boolean {
   const [child, parent] = both.map(({ mapping: { kind, form, scale = 0, type } }) =>
@@ -212,7 +225,7 @@ function comparesAlike(...both: [PlannedColumn, PlannedColumn]): boolean {
   )
   const isLoose = (column: PlannedColumn): boolean =>
     column.hasLooseCollation ||
-    (isNumeric(column) && column.mapping.type === 'TEXT') ||
+    isDecimalText(column) ||
     (column.mapping.kind === 'caseless' && column.obstacles.length > 0)
   return child === parent && !both.some(isLoose)
 }

@@ -1,7 +1,8 @@
 /** A plan, and the notes that its planners take: what stays behind, and what stops the import. */
 import { quoteIdentifier, quoteString } from '../../sql/portable/index.ts'
 import type { LeftBehind, SourceCatalog, SourceTable } from './catalog.ts'
-import type { SurveyedTable } from './columns.ts'
+import { countOf, listOf, type PlannedColumn, type SurveyedTable } from './columns.ts'
+import { isBeyondAscii } from './mapping.ts'
 import type { Obstacle } from './obstacles.ts'
 import type { ChosenTable } from './selection.ts'
 import type { PostgresSource } from './source.ts'
@@ -71,6 +72,14 @@ export class PlanNotes {
     this.stop('lost-columns', `${table.label}.${column}`, `it has ${values}`)
   }
 
+  /** Says in how many rows `lower` or `upper` would treat these columns differently, if in any. */
+  async unfolded(table: NamedTable, columns: readonly PlannedColumn[]): Promise<string | undefined> {
+    const condition = columns.map((column) => isBeyondAscii(listOf([column]))).join(' OR ')
+    const count = condition === '' ? 0 : await this.#source.count(table.source.from, condition)
+    if (count === 0) return undefined
+    return `${countOf(count, 'row')} letters beyond ASCII in ${listOf(columns)}, which SQLite's lower() and upper() ignore`
+  }
+
   /** Such as "3 rows". */
   async count(table: Pick<ChosenTable, 'from'>, condition: string, noun: string): Promise<string> {
     const count = await this.#source.count(table.from, condition)
@@ -100,14 +109,14 @@ export class PlanNotes {
   }
 
   finish(
-    { indexes, constraints, others }: SourceCatalog,
+    { indexes, constraints, partitionsNotNull, others }: SourceCatalog,
     chosen: readonly SourceTable[],
   ): Pick<PostgresPlan, 'leftBehind' | 'obstacles'> {
     const isOfPartition = ({ table }: { table: number }): boolean => !chosen.some(({ oid }) => oid === table)
     for (const index of indexes.filter(isOfPartition))
       if (index.isUnique) this.lose('unique index of one partition', index)
       else this.leave('index of one partition', index.name, index.definition)
-    for (const constraint of constraints.filter(isOfPartition))
+    for (const constraint of [...constraints.filter(isOfPartition), ...partitionsNotNull])
       this.lose('constraint of one partition', constraint)
     const rest = others.filter(({ kind, name }) => kind !== 'sequence' || !this.#carriedSequences.has(name))
     return {

@@ -82,9 +82,15 @@ async function planColumn(column: SourceColumn, planning: ColumnPlanning): Promi
     return [isUnpadded ? { ...planned, mapping: { ...UNPADDED, collation: 'RTRIM' } } : planned]
   }
   const into = target.columns.find(({ name }) => foldCase(name) === foldCase(column.name))
-  if (into === undefined) await notes.loseColumn(table, column.name)
-  if (into === undefined || into.isGenerated) return []
-  return [withForm(column, { named, general, target: { ...into, tool: options.app?.tool } })]
+  if (into === undefined || (into.isGenerated && !column.isGenerated)) {
+    await notes.loseColumn(table, column.name)
+    return []
+  }
+  const planned = withForm(column, { named, general, target: { ...into, tool: options.app?.tool } })
+  // Binary floats cannot be expected to compute the same digits.
+  return into.isGenerated && planned.mapping.kind === 'real'
+    ? []
+    : [{ ...planned, isComputed: into.isGenerated }]
 }
 
 /** PostgreSQL ignores a `char`'s padding when it looks for a `varchar` parent, but SQLite follows the parent. */

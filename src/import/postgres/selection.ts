@@ -78,9 +78,16 @@ async function withRows(
   const { reference, schema, name, hasHeirs } = table
   const label = schema === 'public' ? name : `${schema}.${name}`
   const heirs = hasHeirs ? await readHeirs(source, table, listed) : []
-  for (const { reference, extraColumns } of heirs.filter(({ isOwn }) => isOwn))
-    for (const column of extraColumns)
-      await notes.loseColumn({ label: reference, from: `ONLY ${reference}` }, column)
+  for (const heir of heirs.filter(({ isOwn }) => isOwn)) {
+    notes.leave('heir, whose rows go to its parent without its own CHECKs', heir.reference)
+    for (const column of heir.extraColumns)
+      await notes.loseColumn({ label: heir.reference, from: `ONLY ${heir.reference}` }, column)
+    for (const key of heir.extraKeys)
+      notes.lose('unique key of one heir', {
+        name: heir.reference,
+        definition: `CREATE UNIQUE INDEX ON ${heir.reference}${key}`,
+      })
+  }
   const apart = heirs.filter(({ isOwn }) => !isOwn).map(({ oid }) => oid)
   if (apart.length === 0) return { ...table, label, from: `${reference} source` }
   notes.leave("inheritance (queries no longer see the heirs' rows)", reference)

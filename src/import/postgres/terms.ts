@@ -14,7 +14,7 @@ export interface Term {
   /** A real that stands for another type, so that arithmetic on it would differ. */
   readonly isRounded?: boolean | undefined
   /** A constant number, as it was written. */
-  readonly literal?: string
+  readonly literal?: string | undefined
 }
 
 export class Untranslatable extends Error {}
@@ -37,7 +37,7 @@ export function constant(text: string, type: string): Term {
     return { sql: `'${day}T${clock}.${micros.padEnd(6, '0')}Z'`, kind: 'time', form: 'iso8601-us' }
   const [, whole, fraction = ''] = /^(-?\d+)(?:\.(\d*?)0*)?$/.exec(text) ?? []
   if (whole === undefined || whole.length + fraction.length > DIGITS_MAX) return untranslatable()
-  if (type === 'float8') return { sql: `CAST(${text} AS REAL)`, kind: 'real' }
+  if (type === 'float8') return { sql: `CAST(${text} AS REAL)`, kind: 'real', literal: text }
   if (!/^(?:int[248]|numeric)$/.test(type)) return untranslatable()
   const isDecimal = type === 'numeric'
   return {
@@ -63,6 +63,10 @@ export function rescaled(term: Term, scale: number): Term {
 /** Brings terms that are to be compared, added or chosen among to one unit. */
 export function unify(terms: readonly Term[]): Term[] {
   const known = terms.filter(({ kind }) => kind !== 'null')
+  // PostgreSQL widens a `real`, so its 0.1 exceeds the constant 0.1. The copy holds 0.1 itself.
+  const isInexact = ({ literal }: Term): boolean => Math.fround(Number(literal ?? 0)) !== Number(literal ?? 0)
+  if (known.some(({ isRounded, isDecimal }) => isRounded && !isDecimal) && known.some(isInexact))
+    untranslatable()
   const hasReal = known.some(({ kind }) => kind === 'real')
   const scale = Math.max(...known.map((term) => term.scale ?? 0))
   return terms.map((term) => {

@@ -84,3 +84,18 @@ test('decimal commas in one column - make 1.234 doubtful in another', async () =
 test('an unknown date format - is rejected', async () => {
   await expect(column(['1'], { dateFormat: '%d/%m/%Y' })).rejects.toThrow('needs a format like DD/MM/YYYY')
 })
+
+async function planOf(text, options = {}) {
+  return await planImport(() => Readable.from([Buffer.from(text)]), parse, { columns: undefined, ...options })
+}
+
+test('versions with equally many decimals - are doubtful', async () => {
+  expect((await planOf('name,version\na,3.10\nb,3.11\n')).doubts).toEqual([
+    expect.stringContaining('final zero'),
+  ])
+})
+
+test('a skipped title with a comma and a space - trims no value', async () => {
+  const { preview } = await planOf('Report, March\nid,code\n1,  ab  \n', { skip: 1 })
+  expect(preview[0].values[1]).toBe('  ab  ')
+})

@@ -55,7 +55,9 @@ async function use() {
   await show('big', emails({ externalId: { gt: 2n ** 63n - 2n } }))
   await show('json', emails({ settings: { equals: SETTINGS } }))
   await show('rich', emails({ balance: { gt: '0.3' }, teams: { some: { name: 'Core' } } }))
-  await show('total', db.user.aggregate({ _sum: { balance: true }, _max: { bornOn: true } }))
+  await show('total', db.user.aggregate({ _sum: { balance: true } }))
+  // With the other format, the adapter misreads this on any server; see docs/libsql.md.
+  if (!process.env.TIMESTAMP_FORMAT) await show('latest', db.user.aggregate({ _max: { bornOn: true } }))
   const data = { room: 'A', startsAt: SLOT, userId: idOf(1) }
   await show('next id', db.booking.create({ data: { ...data, room: 'B' } }))
   await show('booked twice', db.booking.create({ data }))
