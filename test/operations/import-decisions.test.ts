@@ -341,6 +341,33 @@ describe("an app's schema", () => {
     ])
   })
 
+  test('stops for what the app would read or write differently', async () => {
+    const { load, query } = await source(
+      'reading',
+      `CREATE TYPE role AS ENUM ('user'); CREATE TABLE t (id bigserial PRIMARY KEY, state text DEFAULT 'new', options jsonb CONSTRAINT ordered UNIQUE,
+        ids int8[], names text[], roles role[], span interval);
+      INSERT INTO t (span) VALUES ('26 hours 1 day')`,
+      {
+        'prisma/schema.prisma': 'datasource db { provider = "sqlite" }\nenum Role {\n  USER @map("user")\n}',
+        'prisma/migrations/migration_lock.toml': 'provider = "sqlite"',
+        'prisma/migrations/1_init/migration.sql': `CREATE TABLE t (id BIGINT NOT NULL PRIMARY KEY, state TEXT, options JSONB UNIQUE,
+          ids JSONB, names JSONB, roles JSONB, span TEXT,\n    "seen" DATETIME NOT NULL DEFAULT CURRENT_TIMESTAMP,\n    "more" JSONB DEFAULT {"a":"it's"}\n)`,
+      },
+    )
+    const [, stops] = (await load()).split('needs your decision')
+    expect([...stops.matchAll(/^ {2}([\w.]+)/gm)].map(([, name]) => name).sort()).toEqual([
+      'ordered',
+      't.id',
+      't.ids',
+      't.roles',
+      't.state',
+    ])
+    expect(await load('--allow lost-defaults,lost-constraints,changed-values')).toMatch(/^exit 0/)
+    expect(await query('SELECT span, seen, more FROM t')).toEqual([
+      ['1 day 26:00:00', expect.stringMatching(/T[\d:]{8}\.\d{3}\+00:00$/), `{"a":"it's"}`],
+    ])
+  })
+
   test('stops for what only resembles the source', async () => {
     const { load, postgres } = await source(
       'resembling',

@@ -213,7 +213,10 @@ describe('this tree', () => {
       ),
     )
     expect(named.length).toBeGreaterThan(made.size)
-    const strange = named.filter(({ code }) => !made.has(code) && !variables.has(code) && !FOREIGN.test(code))
+    const ofParser = /^AEXPR_|_EXPR$/ // PostgreSQL's
+    const strange = named.filter(
+      ({ code }) => !made.has(code) && !variables.has(code) && !FOREIGN.test(code) && !ofParser.test(code),
+    )
     expect(strange.filter(({ code }) => !OF_LIBSQL.includes(code) && !OF_APPS.test(code))).toEqual([])
   })
 })

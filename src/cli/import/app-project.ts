@@ -51,19 +51,18 @@ export function findApp(given: string | undefined): AppProject | undefined {
   const configured = given === undefined && root !== undefined ? readProject(root).migrations : undefined
   const named = given ?? (configured && join(root ?? '.', configured))
   // In a monorepo, the ORM's configuration is near its migrations.
-  const homes = named
-    ? ancestorsOf(resolve(named)).map((one) => relative('.', one) || '.')
-    : ['.', root ?? '.']
+  const nearby = ['.', projectFolder('package.json') ?? '.', root ?? '.']
+  const homes = named ? ancestorsOf(resolve(named)).map((one) => relative('.', one) || '.') : nearby
   const [home, orm] =
     homes
-      .filter((one) => one === root || !one.startsWith('..') || named?.startsWith(one))
+      .filter((one) => nearby.includes(one) || !one.startsWith('..') || named?.startsWith(one))
       .map((one) => [one, findOrm(one)] as const)
       .find(([, found]) => found) ?? []
   const folder = named ?? (orm?.isSqlite ? join(home ?? '.', orm.folder) : undefined)
   if (folder === undefined) return undefined
   const tool = orm?.name ?? (existsSync(join(folder, 'migration_lock.toml')) ? 'prisma' : undefined)
   const about = textOf(folder, '{migration_lock.toml,meta/_journal.json,*/snapshot.json}')
-  if (tool && !existsSync(folder)) throw needsSchema(tool, `there is no ${folder}`)
+  if (tool && !existsSync(folder)) throw needsSchema(tool, `there are no migrations in ${folder}`)
   if (/(?:provider|"dialect")\s*[=:]\s*"(?:postgres|pg)/.test(about))
     throw needsSchema(tool ?? 'drizzle', `the migrations in ${folder} are for PostgreSQL`)
   return { folder, tool, home }
@@ -88,9 +87,9 @@ export async function buildAppSchema(
     const recording = recordingSteps({ ...file, records: drizzleSteps(file, []) }, recorded)
     builder.migrate([...recording, ...keepingViews(parseMigration(file, warn).statements)], strictQuotes)
   }
-  const modeOf =
-    tool === 'drizzle' && home !== undefined
-      ? await readDrizzleModes({ ...building, project: home })
-      : () => undefined
-  return readAppSchema(builder, tool, modeOf)
+  if (tool === 'drizzle' && home !== undefined)
+    return readAppSchema(builder, tool, await readDrizzleModes({ ...building, project: home }))
+  const mapsEnums =
+    tool === 'prisma' && /^enum [^}]*[^@]@map\(/m.test(textOf(join(folder, '..'), '{,*/}*.prisma'))
+  return readAppSchema(builder, tool, () => ({ mapsEnums }))
 }

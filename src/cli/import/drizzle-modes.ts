@@ -7,7 +7,7 @@ import { existsSync, globSync, readdirSync, readFileSync, statSync, writeFileSyn
 import { createRequire } from 'node:module'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
-import { importFailed } from '../../import/postgres/index.ts'
+import { importFailed, type OrmColumn } from '../../import/postgres/index.ts'
 import { foldCase } from '../../sql/portable/index.ts'
 import { ancestorsOf } from '../deploy/code/workspace.ts'
 
@@ -20,7 +20,10 @@ const COLUMNS = `modules.flatMap(Object.values).flatMap((table) =>
   Object.values(table?.[Symbol.for('drizzle:Columns')] ?? {}).map((column) => [
     table[Symbol.for('drizzle:Name')],
     column.keyAsName ? cased(column.name) : column.name,
-    column.columnType === 'SQLiteTimestamp' ? 'SQLiteTimestamp ' + column.mode : column.columnType,
+    {
+      mode: column.columnType === 'SQLiteTimestamp' ? 'SQLiteTimestamp ' + column.mode : column.columnType,
+      hasDefault: column.hasDefault,
+    },
   ]))`
 
 interface Probing {
@@ -33,7 +36,7 @@ interface Probing {
 /** The result takes names in lower case. */
 export async function readDrizzleModes(
   probing: Probing,
-): Promise<(table: string, column: string) => string | undefined> {
+): Promise<(table: string, column: string) => OrmColumn | undefined> {
   const { project } = probing
   const [file = ''] = ['ts', 'js', 'json', '*'].flatMap((ending) =>
     globSync(`drizzle.config.${ending}`, { cwd: project }),
@@ -52,7 +55,7 @@ export async function readDrizzleModes(
     .filter((path) => MODULE.test(path))
   if (paths.length === 0) throw importFailed(`"schema" in ${join(project, file)} names no module`)
   const casingModule = (): string => createRequire(resolve(project, file)).resolve('drizzle-orm/casing')
-  const columns = await evaluate<[table: string, column: string, mode: string][]>(
+  const columns = await evaluate<[table: string, column: string, about: OrmColumn][]>(
     probing,
     [
       ...paths.map((path, at) => `import * as module${at} from ${JSON.stringify(path)}`),

@@ -15,6 +15,7 @@ const REMEDIES: Readonly<Record<Obstacle['check'], string>> = {
     "The app's schema lacks these tables. Add them to it, or leave each out with --exclude TABLE",
   'lost-columns': 'These columns have no place in the new tables',
   'lost-constraints': 'These constraints would no longer hold',
+  'lost-defaults': "The app's schema has no default for these columns",
   'lost-fractions': 'These times would be truncated',
   rounding: 'These numbers would be rounded',
   'changed-values': 'These values would change, or compare differently',

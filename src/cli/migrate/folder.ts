@@ -18,6 +18,7 @@ export interface MigrationFile {
   /** When drizzle-kit generated the migration, according to drizzle-kit's journal. */
   readonly when: number | undefined
   readonly isDbmate: boolean
+  readonly isPrisma?: boolean
   /** Whether drizzle-kit 1 has generated it, as a folder with a snapshot. */
   readonly isDrizzleFolder?: boolean
   /** The forward migration that this file seems to undo. */
@@ -40,10 +41,13 @@ export function readMigrations(folder: string, warn: (message: string) => void):
   const hasJournal = existsSync(journal)
   const found = hasJournal ? listedIn(journal, folder) : entries.flatMap((entry) => fileAt(folder, entry))
   const isDbmate = found.some((file) => file.isDbmate)
-  const files = found.filter(({ name }) => !isDbmate || NUMBERED.test(name))
+  const isPrisma = entries.includes('migration_lock.toml')
+  const files = found
+    .filter(({ name }) => !isDbmate || NUMBERED.test(name))
+    .map((file) => ({ ...file, isPrisma }))
   // Sort numerically, unless the folder belongs to a tool with its own order. For example, Prisma and dbmate sort
   // bytewise, which puts 20260101120000_a before 20260102_b.
-  if (!hasJournal && !isDbmate && !entries.includes('migration_lock.toml'))
+  if (!hasJournal && !isDbmate && !isPrisma)
     files.sort((a, b) => sortKeyOf(a).localeCompare(sortKeyOf(b), 'en', { numeric: true }))
   for (const path of entries.filter((entry) => SQL.test(entry)).map((entry) => join(folder, entry))) {
     if (files.some((file) => file.path === path)) continue

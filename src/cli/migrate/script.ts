@@ -7,6 +7,7 @@ import {
   wordsOf,
 } from '../../sql/portable/index.ts'
 import { invalidMigration, type MigrationFile } from './folder.ts'
+import { withSoundDefaults } from './prisma-defaults.ts'
 
 export interface Migration extends MigrationFile {
   /** The migration's statements, each with its file and line (`place`) for error messages. */
@@ -28,7 +29,8 @@ const MAINTENANCE = new Set(['journal_mode', 'synchronous', 'wal_checkpoint', 'w
 
 export function parseMigration(file: MigrationFile, warn: (message: string) => void): Migration {
   const collector = new StatementCollector()
-  const pieces = Array.from(piecesOf(upSections(file)), (piece) => piece.replace(BREAKPOINT, ';'))
+  const text = file.isPrisma ? withSoundDefaults(upSections(file)) : upSections(file)
+  const pieces = Array.from(piecesOf(text), (piece) => piece.replace(BREAKPOINT, ';'))
   for (const line of pieces.join('').split('\n')) collector.push(line)
   collector.end()
   const statements: Migration['statements'][number][] = []

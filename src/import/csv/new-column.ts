@@ -13,6 +13,8 @@ export const MISSING_WORDS: readonly string[] = ['NA', 'N/A', 'n/a', '#N/A', 'Na
 /** A column with more distinct words is text that happens to have numbers, such as sizes. */
 const WORDS_MAX = 3
 const NOT_AN_AMOUNT = /version|release|section|code/i
+/** How Excel saves a number with twelve digits or more. */
+const SHORTENED = /^\d[.,]\d{1,5}E\+(?:1[1-9]|2\d)$/
 const PHONE = /^\d{3}(?: \d{3}){2,}$/
 
 interface Cell {
@@ -43,6 +45,7 @@ export class NewColumn {
   #numbersLead = 0
   /** Whether there is a value other than a phone number in groups of three. */
   #hasNumber = false
+  #shortened: Cell | undefined
 
   constructor(name: string, options: NewColumnOptions) {
     this.#name = name
@@ -70,6 +73,7 @@ export class NewColumn {
       return
     }
     this.#numbersLead++
+    if (SHORTENED.test(text)) this.#shortened ??= { text, line }
     this.#hasNumber ||= !PHONE.test(text)
     this.#readings = this.#readings.filter((reading) => reading.add(text, line))
   }
@@ -100,6 +104,8 @@ export class NewColumn {
     }
     if (decimal !== undefined) return undefined
     const remedy = `use ${option('decimal', mark === '.' ? 'point' : 'comma')}`
+    if (this.#shortened)
+      return { ...this.#shortened, what: 'what may be an id that Excel has rounded', remedy }
     const other = this.#readings[1]?.respelled
     if (other && (respelled || suspectsCommas)) {
       const either = `use ${option('decimal', 'comma')} or ${option('decimal', 'point')}`

@@ -45,6 +45,7 @@ export async function checkConstraints(
     else if (index.hasEqualNulls || index.hasLooseCollation)
       notes.lose('NULLS NOT DISTINCT or collation of a unique key', index)
     else await checkFolding(index, index.mentions)
+    notes.checkTextualKey(table, index)
   }
 
   const checks = [...target.checks]

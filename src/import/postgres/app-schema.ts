@@ -4,7 +4,17 @@ import { foldCase, quoteIdentifier, quoteString, type SqlWord, wordsOf } from '.
 
 export type AppTool = 'drizzle' | 'prisma'
 
-export interface AppColumn {
+/** What the ORM's schema says about a column, beyond the migrations. */
+export interface OrmColumn {
+  /** Drizzle's column type, and the mode of a timestamp. */
+  readonly mode?: string
+  /** Whether the database or the ORM fills it in. */
+  readonly hasDefault?: boolean
+  /** Whether Prisma's names for enum values may differ from the stored ones. */
+  readonly mapsEnums?: boolean
+}
+
+export interface AppColumn extends OrmColumn {
   readonly name: string
   /** As declared, in upper case. */
   readonly type: string
@@ -12,8 +22,6 @@ export interface AppColumn {
   readonly isRequired: boolean
   readonly isGenerated: boolean
   readonly isCaseless: boolean
-  /** Drizzle's column type, and the mode of a timestamp. */
-  readonly mode: string | undefined
 }
 
 /** All names in it are in lower case. */
@@ -58,11 +66,11 @@ export interface AppSchema {
   readonly objects: readonly SchemaObject[]
 }
 
-/** `modeOf` takes names in lower case. */
+/** `ormOf` takes names in lower case. */
 export function readAppSchema(
   builder: DatabaseBuilder,
   tool: AppTool | undefined,
-  modeOf: (table: string, column: string) => string | undefined,
+  ormOf: (table: string, column: string) => OrmColumn | undefined,
 ): AppSchema {
   const objects = builder
     .texts('SELECT type, name, tbl_name, sql FROM sqlite_schema WHERE sql NOT NULL ORDER BY rowid')
@@ -72,7 +80,7 @@ export function readAppSchema(
       "SELECT name FROM pragma_table_list WHERE schema = 'main' AND type = 'table' AND name NOT GLOB 'sqlite_*'",
     )
     .map(([name = '']) =>
-      readTable(builder, name, objects, (column) => modeOf(foldCase(name), foldCase(column))),
+      readTable(builder, name, objects, (column) => ormOf(foldCase(name), foldCase(column))),
     )
   return { tool, objects, tables: new Map(tables.map((table) => [foldCase(table.name), table])) }
 }
@@ -81,22 +89,25 @@ function readTable(
   builder: DatabaseBuilder,
   name: string,
   objects: readonly SchemaObject[],
-  modeOf: (column: string) => string | undefined,
+  ormOf: (column: string) => OrmColumn | undefined,
 ): AppTable {
   const table = quoteString(name)
   const wordsIn = (object: string): SqlWord[] =>
     wordsOf(objects.find((one) => one.name === object)?.sql ?? '')
   const rows = builder.texts(
-    `SELECT name, upper(type), "notnull", pk, hidden FROM pragma_table_xinfo(${table})`,
+    `SELECT name, upper(type), "notnull", pk, hidden, dflt_value NOT NULL FROM pragma_table_xinfo(${table})`,
   )
   const key = rows.flatMap(([column = '', , , pk]) => (pk === '0' ? [] : foldCase(column)))
-  const columns = rows.map(([column = '', type = '', notNull, , hidden]): AppColumn => {
+  const columns = rows.map(([column = '', type = '', notNull, , hidden, hasDefault]): AppColumn => {
     // A compound takes its collation from the first SELECT.
     const sample = `SELECT ${quoteIdentifier(column)} AS v FROM ${quoteIdentifier(name)} WHERE 0 UNION ALL SELECT 'a'`
+    const isRowid = type === 'INTEGER' && `${key}` === foldCase(column)
     return {
-      ...{ name: column, type, affinity: affinityOf(type), mode: modeOf(column) },
+      ...ormOf(column),
+      ...{ name: column, type, affinity: affinityOf(type) },
+      ...((hasDefault === '1' || isRowid) && { hasDefault: true }),
       // Any other primary key admits NULL.
-      isRequired: notNull !== '0' || (type === 'INTEGER' && `${key}` === foldCase(column)),
+      isRequired: notNull !== '0' || isRowid,
       isGenerated: hidden !== '0',
       isCaseless: builder.texts(`${sample} UNION SELECT 'A'`).length === 1,
     }

@@ -10,6 +10,13 @@ export interface SourceTable {
   readonly hasHeirs: boolean
 }
 
+export interface ChosenTable extends SourceTable {
+  /** As `--exclude` takes it. */
+  readonly label: string
+  /** A FROM clause for its rows, with the alias `source`. */
+  readonly from: string
+}
+
 interface Heir {
   readonly oid: number
   readonly reference: string
@@ -32,6 +39,9 @@ export interface SourceColumn {
   readonly modifier: number
   /** `pg_type.typcategory`: A for arrays, C for composite types, E for enums. */
   readonly category: string
+  /** For an array, the name and the category of its elements' type. Otherwise "". */
+  readonly element: string
+  readonly elementCategory: string
   /** The function for the type's binary form. */
   readonly send: string
   readonly labels: readonly string[]
@@ -165,6 +175,7 @@ const COLUMNS = `
 SELECT attrelid AS "table", attnum AS number, attname AS name, format_type(atttypid, atttypmod) AS declared,
   CASE WHEN base.typnamespace = 'pg_catalog'::regnamespace OR NOT ${isOwn('pg_type', 'base.oid')} THEN base.typname ELSE '' END AS base,
   chain.modifier, base.typcategory AS category, base.typsend::regproc::text AS send,
+  coalesce(element.typname, '') AS element, coalesce(element.typcategory::text, '') AS "elementCategory",
   ARRAY(SELECT enumlabel::text FROM pg_enum WHERE enumtypid = base.oid ORDER BY enumsortorder) AS labels,
   attnotnull AND NOT EXISTS (SELECT FROM pg_constraint
     WHERE conrelid = attrelid AND contype = 'n' AND conkey[1] = attnum AND NOT convalidated) OR chain.required AS "isRequired", attgenerated <> '' AS "isGenerated",
@@ -188,6 +199,7 @@ CROSS JOIN LATERAL (
     UNION ALL SELECT typbasetype, typtypmod, required OR typnotnull, depth + 1 FROM step JOIN pg_type t ON t.oid = type AND typtype = 'd')
   SELECT * FROM step ORDER BY depth DESC LIMIT 1) chain
 JOIN pg_type base ON base.oid = chain.type
+LEFT JOIN pg_type element ON element.oid = base.typelem AND base.typcategory = 'A'
 WHERE attrelid = ANY ($1) AND attnum > 0 AND NOT attisdropped ORDER BY attrelid, attnum`
 
 /** These two also return what single partitions have of their own. */

@@ -4,9 +4,10 @@ import type { AppColumn, AppTool } from './app-schema.ts'
 import type { SourceColumn } from './catalog.ts'
 import type { PlannedColumn } from './columns.ts'
 import { formMapping, formsOf, withNumbers } from './forms.ts'
-import { type Exception, isNumeric, type Mapping, plainMapping, text, UNPADDED } from './mapping.ts'
+import { isNumeric, plainMapping, text, UNPADDED } from './mapping.ts'
 import { importFailed } from './source.ts'
 import { isTime, timeForm } from './time-forms.ts'
+import type { Exception, Mapping } from './types.ts'
 
 interface ColumnChoices {
   /** The form that `--as` gives this column by name. */
@@ -32,6 +33,8 @@ const ENCODED_TWICE: Exception = {
   when: (value) => `to_json(${value})::text ~ '^"[[{]'`,
   what: "JSON inside a JSON string, which Drizzle parses twice only on PostgreSQL. Unwrap it there with (column #>> '{}')::jsonb",
 }
+/** Besides texts, booleans, enums and composite types, JSON keeps these as they are. */
+const LIKE_JSON = /^(?:jsonb?|hstore|uuid|int[24]|float[48])$/
 
 export function withForm(column: SourceColumn, { named, general, target }: ColumnChoices): PlannedColumn {
   const own = named === undefined ? undefined : formMapping(named, column)
@@ -50,14 +53,44 @@ export function withForm(column: SourceColumn, { named, general, target }: Colum
     return { ...column, mapping: text('other'), obstacles: [{ check: 'no-form', message }] }
   }
   if (target === undefined) return { ...column, mapping, obstacles: [] }
+  const obstacles = appObstacles(column, mapping, target, chosen !== undefined)
+  return { ...column, mapping: fitted(mapping, column, target), obstacles }
+}
+
+/** What changes for the app whatever the values are. A form that `--as` has chosen is a decision already. */
+function appObstacles(
+  column: SourceColumn,
+  { kind, form = '' }: Mapping,
+  target: NonNullable<ColumnChoices['target']>,
+  isChosen: boolean,
+): PlannedColumn['obstacles'] {
+  const { base, category, element, elementCategory, expression, sequence } = column
   const obstacles: PlannedColumn['obstacles'][number][] = []
-  if (chosen === undefined && isNumeric(column) && mapping.kind === 'real') {
-    const message = `${target.type} holds binary floats, in which 0.30 - 0.10 is less than 0.20. Or make it an integer column of minor units`
+  const change = (message: string): unknown => obstacles.push({ check: 'changed-values', message })
+  if (!isChosen && isNumeric(column) && kind === 'real') {
+    const message = `${target.type} holds binary floats, in which 0.30 - 0.10 is less than 0.20, and 12.50 is 12.5. Or make it an integer column of minor units`
     obstacles.push({ check: 'rounding', message })
   }
-  if (column.base === 'citext' && !target.isCaseless)
-    obstacles.push({ check: 'changed-values', message: 'its case will matter. Or declare it COLLATE NOCASE' })
-  return { ...column, mapping: fitted(mapping, column, target), obstacles }
+  if (base === 'citext' && !target.isCaseless) change('its case will matter. Or declare it COLLATE NOCASE')
+  const [type, typeCategory] = category === 'A' ? [element, elementCategory] : [base, category]
+  if (!isChosen && form.startsWith('json') && !LIKE_JSON.test(type) && !'SBEC'.includes(typeCategory))
+    change(`JSON has no ${type}, so the app gets plain strings or numbers, which JavaScript may round`)
+  if (elementCategory === 'E' && target.mapsEnums)
+    change("the app gets an enum's stored values in it, not the names that @map gives them")
+  // Prisma's client makes UUIDs itself.
+  const isFilled = target.hasDefault || (target.tool === 'prisma' && base === 'uuid')
+  if (
+    (expression ?? sequence) !== null &&
+    !column.isGenerated &&
+    !isFilled &&
+    !expression?.startsWith('NULL')
+  ) {
+    const message = sequence
+      ? 'SQLite counts only in an INTEGER PRIMARY KEY, such as an Int @id'
+      : `it was ${expression}`
+    obstacles.push({ check: 'lost-defaults', message })
+  }
+  return obstacles
 }
 
 function advice(column: SourceColumn): string {

@@ -1,9 +1,11 @@
 /** Takes one look at all values of a table, and counts those that their columns' forms would change. */
 import { quoteIdentifier } from '../../sql/portable/index.ts'
 import type { SourceColumn } from './catalog.ts'
-import type { Mapping } from './mapping.ts'
+import { scaleOf } from './forms.ts'
+import { isNumeric } from './mapping.ts'
 import type { Obstacle } from './obstacles.ts'
 import type { PostgresSource } from './source.ts'
+import type { Mapping } from './types.ts'
 
 export interface PlannedColumn extends SourceColumn {
   readonly mapping: Mapping
@@ -63,6 +65,13 @@ export async function surveyTable(
 
 export function columnsAt({ columns }: SurveyedTable, numbers: readonly number[]): PlannedColumn[] {
   return numbers.flatMap((number) => columns.find((column) => column.number === number) ?? [])
+}
+
+/** Whether values that are equal in PostgreSQL can have different texts in the copy. */
+export function hasSpellings(column: PlannedColumn): boolean {
+  return (
+    column.base === 'jsonb' || (isNumeric(column) && column.mapping.type === 'TEXT' && scaleOf(column) !== 0)
+  )
 }
 
 export function listOf(columns: readonly PlannedColumn[]): string {

@@ -1,8 +1,9 @@
 /** The forms that `--as` and an app's schema can choose for a column. */
 import type { SourceColumn } from './catalog.ts'
 import { AS_BLOB, AS_INTEGER, AS_JSON_OR_REAL, AS_TEXT_IN_BLOB } from './codecs.ts'
-import { type Exception, IS_NAN, isNumeric, type Mapping, plainMapping, real, text } from './mapping.ts'
+import { IS_NAN, isNumeric, plainMapping, real, text } from './mapping.ts'
 import { isTime, TIME_FORMS, timeForm } from './time-forms.ts'
+import type { Exception, Mapping } from './types.ts'
 
 const MINOR_UNITS = /^minor-units(?:-(\d|1[0-8]))?$/
 const NUMBER_FORMS = ['minor-units', 'integer', 'real', 'text']
@@ -15,7 +16,7 @@ export function isForm(name: string): boolean {
 
 /** The forms that fit the column, for advice. */
 export function formsOf(column: SourceColumn): string[] {
-  if (isTime(column)) return [...TIME_FORMS, 'text']
+  if (isTime(column)) return [...TIME_FORMS]
   if (!isNumeric(column)) return FORMS.filter((name) => formMapping(name, column))
   return [scaleOf(column) === undefined ? 'minor-units-DIGITS' : 'minor-units', ...NUMBER_FORMS.slice(1)]
 }
@@ -104,6 +105,7 @@ function other(name: string, column: SourceColumn): Mapping | undefined {
   const plain = plainMapping(column)
   const json = text('other', {
     text: compactJson,
+    ...(base === 'jsonb' && { note: 'compares as text, with the keys in the order of jsonb' }),
     exceptions: isTime(column) ? [] : (plain?.exceptions ?? []),
   })
   const printed =

@@ -1,5 +1,5 @@
 /** Copies a live PostgreSQL database into a SQLite file, and checks the copy. Only for Node. */
-export { type AppSchema, type AppTool, readAppSchema } from './app-schema.ts'
+export { type AppSchema, type AppTool, type OrmColumn, readAppSchema } from './app-schema.ts'
 export { copyTables } from './copy.ts'
 export { isForm } from './forms.ts'
 export { LOSSES, type Obstacle } from './obstacles.ts'

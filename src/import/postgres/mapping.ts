@@ -1,46 +1,8 @@
 /** The plain copy's mapping from PostgreSQL's types to SQLite's, as docs/moving.md states it. */
 import type { SourceColumn } from './catalog.ts'
-import { AS_BLOB, AS_INTEGER, AS_REAL, AS_TEXT, AS_VECTOR, type Codec } from './codecs.ts'
-import type { Obstacle } from './obstacles.ts'
+import { AS_BLOB, AS_INTEGER, AS_REAL, AS_TEXT, AS_VECTOR } from './codecs.ts'
 import { timeForm } from './time-forms.ts'
-
-/** What SQLite's operators make of a value. A label is only compared for equality, and `other` not at all. */
-export type Kind =
-  | 'integer'
-  | 'real'
-  | 'boolean'
-  | 'time'
-  | 'text'
-  | 'padded'
-  | 'caseless'
-  | 'label'
-  | 'other'
-
-/** Values that a mapping changes, or cannot hold. */
-export interface Exception {
-  readonly check: Obstacle['check']
-  /** PostgreSQL's condition for such a value. */
-  readonly when: (value: string) => string
-  /** Completes "3 values have". */
-  readonly what: string
-}
-
-export interface Mapping {
-  readonly type: string
-  readonly codec: Codec
-  /** PostgreSQL's expression for the text of a value, which the codec reads. */
-  readonly text: (value: string) => string
-  readonly kind: Kind
-  /** Its name for `--as`. */
-  readonly form?: string
-  /** An integer counts units of 10^-scale. */
-  readonly scale?: number
-  readonly collation?: string
-  /** SQLite's expression for the current time. `modifiers` are for its date functions, and begin with a comma. */
-  readonly now?: (modifiers: string) => string
-  readonly note?: string
-  readonly exceptions?: readonly Exception[]
-}
+import type { Exception, Kind, Mapping } from './types.ts'
 
 /** Unlike a cast, `format` prints a value as clients see it. */
 export function text(kind: Kind, rest: Partial<Mapping> = {}): Mapping {

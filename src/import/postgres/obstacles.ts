@@ -4,6 +4,7 @@
 export const LOSSES = [
   'lost-constraints',
   'lost-columns',
+  'lost-defaults',
   'lost-fractions',
   'rounding',
   'changed-values',

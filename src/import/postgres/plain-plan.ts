@@ -1,11 +1,9 @@
 /** Plans a plain copy, whose tables, constraints and indexes are translated from PostgreSQL's. */
 import { foldCase, quoteIdentifier, quoteString } from '../../sql/portable/index.ts'
 import { ACTIONS, type SourceConstraint, type SourceIndex } from './catalog.ts'
-import { columnsAt, countOf, listOf, type PlannedColumn } from './columns.ts'
+import { columnsAt, countOf, hasSpellings, listOf, type PlannedColumn } from './columns.ts'
 import { defaultOf } from './defaults.ts'
 import { type Translation, translate } from './expressions.ts'
-import { scaleOf } from './forms.ts'
-import { isNumeric } from './mapping.ts'
 import type { NamedTable, PlannedTable, Planning, Statements } from './plan-notes.ts'
 
 /** A table such as `debros_rules` would open the others to end users. */
@@ -185,8 +183,7 @@ class PlainPlanner {
     const unfolded = isUnique ? await this.#unfolded(table, [...keys, ...conditions]) : undefined
     if (unfolded !== undefined) notes.stop('lost-constraints', index.name, `it is kept, but ${unfolded}`)
     if (index.hasLooseCollation) notes.lose('collation of a unique key', index)
-    if (isUnique && columnsAt(table, index.columns).some(isDecimalText))
-      notes.stop('lost-constraints', index.name, 'it is kept, but as text, 1.5 differs from 1.50')
+    if (isUnique) notes.checkTextualKey(table, index)
     if (index.isDeferrable) notes.leave('DEFERRABLE of a unique key', index.name, definition)
     if (isKey) return []
     const where = conditions.map((condition) => ` WHERE ${condition?.sql}`).join('')
@@ -214,10 +211,6 @@ function columnIn({ columns }: NamedTable): (name: string) => PlannedColumn | un
   return (name) => columns.find((column) => column.name === name)
 }
 
-function isDecimalText(column: PlannedColumn): boolean {
-  return isNumeric(column) && column.mapping.type === 'TEXT' && scaleOf(column) !== 0
-}
-
 /** Whether values that are equal in PostgreSQL are equal in SQLite too, unlike 1.5 and 1.50 as text. */
 function comparesAlike(...both: [PlannedColumn, PlannedColumn]): boolean {
   const [child, parent] = both.map(({ mapping: { kind, form, scale = 0, type } }) =>
@@ -225,7 +218,7 @@ function comparesAlike(...both: [PlannedColumn, PlannedColumn]): boolean {
   )
   const isLoose = (column: PlannedColumn): boolean =>
     column.hasLooseCollation ||
-    isDecimalText(column) ||
+    hasSpellings(column) ||
     (column.mapping.kind === 'caseless' && column.obstacles.length > 0)
   return child === parent && !both.some(isLoose)
 }

@@ -1,10 +1,16 @@
 /** A plan, and the notes that its planners take: what stays behind, and what stops the import. */
 import { quoteIdentifier, quoteString } from '../../sql/portable/index.ts'
-import type { LeftBehind, SourceCatalog, SourceTable } from './catalog.ts'
-import { countOf, listOf, type PlannedColumn, type SurveyedTable } from './columns.ts'
+import type { ChosenTable, LeftBehind, SourceCatalog, SourceIndex, SourceTable } from './catalog.ts'
+import {
+  columnsAt,
+  countOf,
+  hasSpellings,
+  listOf,
+  type PlannedColumn,
+  type SurveyedTable,
+} from './columns.ts'
 import { isBeyondAscii } from './mapping.ts'
 import type { Obstacle } from './obstacles.ts'
-import type { ChosenTable } from './selection.ts'
 import type { PostgresSource } from './source.ts'
 
 export interface NamedTable extends SurveyedTable {
@@ -70,6 +76,15 @@ export class PlanNotes {
     const values = await this.count(table, `num_nulls(${quoteIdentifier(column)}) = 0`, 'value')
     this.leave('column', `${table.label}.${column}`)
     this.stop('lost-columns', `${table.label}.${column}`, `it has ${values}`)
+  }
+
+  checkTextualKey(table: NamedTable, { name, columns }: SourceIndex): void {
+    if (!columnsAt(table, columns).some(hasSpellings)) return
+    this.stop(
+      'lost-constraints',
+      name,
+      'it compares texts, so 1.5 differs from 1.50, and the order of JSON keys matters',
+    )
   }
 
   /** Says in how many rows `lower` or `upper` would treat these columns differently, if in any. */

@@ -2,13 +2,13 @@
 import { foldCase } from '../../sql/portable/index.ts'
 import { planIntoApp } from './app-plan.ts'
 import type { AppSchema, AppTable } from './app-schema.ts'
-import { readCatalog, type SourceCatalog, type SourceColumn } from './catalog.ts'
+import { type ChosenTable, readCatalog, type SourceCatalog, type SourceColumn } from './catalog.ts'
 import { withForm } from './choose-form.ts'
 import { type PlannedColumn, surveyTable } from './columns.ts'
 import { UNPADDED } from './mapping.ts'
 import { planPlainCopy, RESERVED_NAME } from './plain-plan.ts'
 import { type NamedTable, PlanNotes, type PostgresPlan } from './plan-notes.ts'
-import { type ChosenTable, type Selection, selectTables } from './selection.ts'
+import { type Selection, selectTables } from './selection.ts'
 import { importFailed, type PostgresSource } from './source.ts'
 
 export interface PlanOptions extends Selection {
@@ -26,6 +26,8 @@ export async function planPostgresImport(
   const { app, schemas, forms } = options
   const notes = new PlanNotes(source)
   const chosen = await selectTables(source, { ...options, skipsAllHistory: app !== undefined }, notes)
+  // An app has read intervals in PostgreSQL's usual style.
+  if (app !== undefined) await source.rows("SET LOCAL IntervalStyle = 'postgres'")
   const catalog = await readCatalog(source, schemas, chosen)
   const tables = new Map<number, NamedTable>()
   const unused = new Set(forms.flatMap(({ column }) => column ?? []))

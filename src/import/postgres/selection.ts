@@ -1,5 +1,5 @@
 /** Chooses the tables to import, and the rows that belong to each. */
-import { readHeirs, readTables, type SourceTable, usedSchemas } from './catalog.ts'
+import { type ChosenTable, readHeirs, readTables, type SourceTable, usedSchemas } from './catalog.ts'
 import type { PlanNotes } from './plan-notes.ts'
 import { importFailed, type PostgresSource } from './source.ts'
 
@@ -7,13 +7,6 @@ export interface Selection {
   readonly schemas: readonly string[]
   /** Tables, with or without their schema. */
   readonly excluded: readonly string[]
-}
-
-export interface ChosenTable extends SourceTable {
-  /** As `--exclude` takes it. */
-  readonly label: string
-  /** A FROM clause for its rows, with the alias `source`. */
-  readonly from: string
 }
 
 /** These would make `debros migrate` look for PostgreSQL's migrations in the app's folder. */

@@ -1,6 +1,6 @@
 /** Translated values, and how their units are reconciled. */
 import { quoteString } from '../../sql/portable/index.ts'
-import type { Kind } from './mapping.ts'
+import type { Kind } from './types.ts'
 
 export interface Term {
   readonly sql: string

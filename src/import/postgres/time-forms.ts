@@ -1,7 +1,7 @@
 /** The forms in which apps store times in SQLite. */
 import type { SourceColumn } from './catalog.ts'
 import { AS_INTEGER, AS_TEXT } from './codecs.ts'
-import type { Exception, Mapping } from './mapping.ts'
+import type { Exception, Mapping } from './types.ts'
 
 interface TimeForm {
   /** What it keeps, as `date_trunc` names it. */

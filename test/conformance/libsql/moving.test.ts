@@ -97,7 +97,9 @@ describe('moving an app', { tags: 'release', timeout: TIMEOUT_MS }, () => {
     await expect(moves.sh(plan)).rejects.toThrow(
       /allow rounding:\n {2}users.balance.*\n\n.*allow lost-fractions:\n {2}users.joined_at: 1 value has[^\n]*\n\nYou can/,
     )
-    expect(await moves.sh(load)).toMatch(/valid_until .* unixepoch .*recorded as applied/s)
+    expect(await moves.sh(`echo '{"type": "module"}' > package.json; cd sqlite; rm *\n${load}`)).toMatch(
+      /valid_until .* unixepoch .*recorded as applied/s,
+    )
     expect(await expectSame('use')).toMatch(
       /valid: \[\{"id":3,[^{]*\n.*next id: \[\{"id":5.*duplicate: "rejected"/s,
     )
@@ -143,7 +145,10 @@ describe('moving an app', { tags: 'release', timeout: TIMEOUT_MS }, () => {
       edit((text) =>
         text
           .replace('  MEMBER\n', '  MEMBER\n  GUEST\n')
-          .replace('// later columns', 'nickname String @default("")'),
+          .replace(
+            '// later columns',
+            `nickname String @default("")\n  labels Json @default("[]")\n  ${format === 'iso8601' ? 'since DateTime @default("1900-01-01T00:00:00Z")' : ''}`,
+          ),
       )
     await migrate('change')
     await moves.sh(change)

@@ -59,6 +59,7 @@ test.for([
   [['"1,5"'], /a number or a code.*--decimal comma/],
   [['1,5', '2.125'], /a number or a code/, { separator: ';' }],
   [['10.100.200.250'], /a number or a code/],
+  [['1.23457E+15'], /an id that Excel has rounded/],
   [['1', 'n/a'], /line 3 .*--null 'n\/a'/],
   [['1', '#DIV/0!'], /line 3 .*a word among numbers.*correct/],
   [['1', 'TBD', '2'], /line 3 .*a word among numbers/],
