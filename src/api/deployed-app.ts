@@ -20,6 +20,25 @@ export interface ScheduleRun {
   readonly error?: string | undefined
 }
 
+/** A run of `debros deploy run`. */
+export interface ScriptRun {
+  readonly id: string
+  readonly script: string
+  readonly timeMs: number
+  readonly node: string
+  /** Such as `exit code 0`. Missing while it runs, and for ever if its node has failed. */
+  readonly result?: string
+}
+
+export interface WorkerState {
+  readonly isRunning: boolean
+  /** Where it runs or ran last, and as which of the app's versions. Missing until its first start. */
+  readonly node?: string
+  readonly version?: number | undefined
+  /** How often it has ended since it last ran for a minute. */
+  readonly failures: number
+}
+
 export interface AppCertificate {
   readonly host: string
   /** Missing if the host has no certificate yet. */
@@ -65,6 +84,10 @@ export interface AppOverview {
     readonly timezone: string
     readonly last?: ScheduleRun | undefined
   }[]
+  /** Undefined if the app has none. */
+  readonly worker?: WorkerState | undefined
+  /** The latest last. Missing before version 0.6.0. */
+  readonly runs?: readonly ScriptRun[]
   readonly certificateExpiresMs: number | undefined
   /** Of the app's host names and its console. */
   readonly certificates: readonly AppCertificate[]

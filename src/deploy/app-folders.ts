@@ -4,7 +4,7 @@
  * folder counts as abandoned only if its socket is dead, too.
  */
 import { once } from 'node:events'
-import { lstat, mkdir, mkdtemp, readdir, realpath, rm } from 'node:fs/promises'
+import { chmod, lstat, mkdir, mkdtemp, readdir, realpath, rm } from 'node:fs/promises'
 import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -28,8 +28,15 @@ export async function createAppFolder(): Promise<string> {
   return await realpath(await mkdtemp(join(tmpdir(), `debros-app-${process.pid}-`)))
 }
 
-export function removeAppFolder(folder: string): Promise<void> {
-  return rm(folder, { recursive: true, force: true }).catch(() => {}) // a later sweep tries again
+export async function removeAppFolder(folder: string): Promise<void> {
+  await makeWritable(folder).catch(() => {}) // a part may be gone already
+  await rm(folder, { recursive: true, force: true }).catch(() => {}) // a later sweep tries again
+}
+
+async function makeWritable(folder: string): Promise<void> {
+  await chmod(folder, 0o700)
+  for (const entry of await readdir(folder, { withFileTypes: true }))
+    if (entry.isDirectory()) await makeWritable(join(folder, entry.name))
 }
 
 /** Whether the folder's socket was deleted, or another user has put one in its place. */

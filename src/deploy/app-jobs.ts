@@ -1,10 +1,11 @@
-/** An app's background work on this node: following the log, running schedules, and renewing certificates. */
+/** An app's background work on this node: following the log, running schedules and the worker, and renewing certificates. */
 
 import { errorMessage } from '../base/index.ts'
 import { pause } from '../base/system/index.ts'
 import { keepRestoredSecrets } from './changes.ts'
 import type { HostedApp } from './hosted-app.ts'
 import { runSchedule, scheduleName } from './schedules.ts'
+import { runWorker } from './worker.ts'
 
 const RETRY_MS = 5_000
 const KEY_CHECK_MS = 30_000
@@ -43,6 +44,7 @@ export class AppJobs {
     if (!app.node.cluster.ready || !app.hasSecret) return
     for (const schedule of app.live?.manifest.schedules ?? [])
       this.#start(scheduleName(schedule), () => runSchedule(app, schedule, this.#signal))
+    if (app.live?.manifest.worker) this.#start('worker', () => runWorker(app, this.#signal))
     this.#start('restored secrets', () => keepRestoredSecrets(app))
     this.#start('certificates', () => app.certificates.maintain(app))
     if (app.node.consensus.status.role === 'leader')

@@ -8,6 +8,10 @@ import { inspect, stripVTControlCharacters } from 'node:util'
 import type { AppLogLine } from './format/index.ts'
 
 const LINES_MAX = 2_000
+/** Errors are kept beyond `LINES_MAX`, so that ordinary lines cannot push them out. */
+const ERRORS_MAX = 1_000
+/** For loggers that write errors to standard output. 50 and 60 are pino's levels. */
+const ERROR = /^debros: |Error\b|\bERROR\b|\bFATAL\b|"level": ?(?:[56]0|"error"|"fatal")/
 const LINE_CHARS_MAX = 2_000
 const PAGE_CHARS = 128 * 1024
 /** Throttles an app's output, so that it cannot slow down the Raft thread. */
@@ -15,9 +19,15 @@ const CHARS_PER_MS = 1_000
 /** The shortest secret that is masked in logs. Masking shorter values, such as `1`, would garble every line. */
 const SECRET_CHARS_MIN = 6
 
+interface KeptLine {
+  readonly number: number
+  readonly isError: boolean
+  readonly line: AppLogLine
+}
+
 export class AppLog {
   readonly #node: string
-  #lines: AppLogLine[] = []
+  #lines: KeptLine[] = []
   /**
    * The sequence number of the last line. It is seeded from the clock, so that it exceeds any cursor from before a
    * restart.
@@ -28,20 +38,24 @@ export class AppLog {
     this.#node = node
   }
 
-  add(text: string): void {
-    this.#last++
-    this.#lines.push({ timeMs: Date.now(), node: this.#node, text: text.slice(0, LINE_CHARS_MAX) })
-    if (this.#lines.length >= 2 * LINES_MAX) this.#lines = this.#lines.slice(-LINES_MAX)
+  add(text: string, isError = false): void {
+    const line = { timeMs: Date.now(), node: this.#node, text: text.slice(0, LINE_CHARS_MAX) }
+    this.#lines.push({ number: ++this.#last, isError: isError || ERROR.test(line.text), line })
+    if (this.#lines.length >= 2 * LINES_MAX + ERRORS_MAX) this.#lines = this.#kept()
+  }
+
+  #kept(): KeptLine[] {
+    const errors = this.#lines.slice(0, -LINES_MAX).filter(({ isError }) => isError)
+    return [...errors.slice(-ERRORS_MAX), ...this.#lines.slice(-LINES_MAX)]
   }
 
   after(cursor: number): { readonly cursor: number; readonly lines: readonly AppLogLine[] } {
-    const left = Math.max(0, Math.min(this.#last - cursor, this.#lines.length, LINES_MAX))
     let chars = 0
-    const lines = this.#lines.slice(this.#lines.length - left).filter(({ text }) => {
-      chars += text.length
-      return chars <= PAGE_CHARS
+    const page = this.#kept().filter(({ number, line }) => {
+      if (number > cursor) chars += line.text.length
+      return number > cursor && chars <= PAGE_CHARS
     })
-    return { cursor: this.#last - left + lines.length, lines }
+    return { cursor: page.at(-1)?.number ?? this.#last, lines: page.map(({ line }) => line) }
   }
 }
 
@@ -94,14 +108,14 @@ function valuesInJson(text: string): string[] {
   return values
 }
 
-/** Removes colors, which many loggers print even to a pipe. */
-export function readOutputLines(output: Readable, take: (line: string) => void): void {
+/** Removes colors, which many loggers print even to a pipe. Of a flood of tiny lines, it may skip some, unless `keepsAll`. */
+export function readOutputLines(output: Readable, take: (line: string) => void, keepsAll = false): void {
   const onLine = (line: string): void => take(stripVTControlCharacters(line))
   let rest = ''
   output.setEncoding('utf8').on('data', (text: string) => {
     const lines = (rest + text).split('\n')
     rest = lines.pop()?.slice(0, PAGE_CHARS) ?? ''
-    for (const line of lines.slice(-LINES_MAX)) onLine(line)
+    for (const line of keepsAll ? lines : lines.slice(-LINES_MAX)) onLine(line)
     output.pause()
     setTimeout(() => output.resume(), text.length / CHARS_PER_MS)
   })

@@ -2,13 +2,14 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { addAbortListener } from 'node:events'
 import { realpathSync } from 'node:fs'
-import { writeFile } from 'node:fs/promises'
+import { lutimes, mkdir, readdir, writeFile } from 'node:fs/promises'
 import { createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { type Dispatcher, Pool } from 'undici'
 import { errorMessage, isSingleExecutable } from '../base/index.ts'
 import { pause } from '../base/system/index.ts'
 import type { ScheduledEvent } from '../client/index.ts'
+import { isDeniedWrite, READ_ONLY_ADVICE, withAdvice } from './advice.ts'
 import { createAppFolder, hasLostSocket, removeAppFolder } from './app-folders.ts'
 import { type AppLog, maskerOf, readOutputLines } from './app-log.ts'
 import type { AppContents } from './contents.ts'
@@ -22,7 +23,8 @@ import {
   type StartApp,
   type ToApp,
 } from './process/index.ts'
-import { touch, unpack } from './unpack.ts'
+import { environmentOf } from './process-options.ts'
+import { findStrayFile, READ_ONLY_FOLDER, touch, unpack } from './unpack.ts'
 
 export const APP_START_MS = 30_000
 const TICK_MS_MAX = 15 * 60_000
@@ -34,14 +36,8 @@ const HEALTH_MS = 20_000
 /** How long a failed request's error may take to appear in the output. */
 const OUTPUT_MS = 200
 const LAST_OUTPUT_MS = 1_000
-/** What libraries read to choose a native module, a time zone or a font. */
-const SYSTEM_FILES = [
-  '/usr/bin/ldd',
-  '/proc/self/exe',
-  '/etc/os-release',
-  '/etc/alpine-release',
-  '/usr/share',
-]
+const STRAY_CHECK_MS = 60_000
+const ADVICE_MS = 60_000
 
 export interface AppProcessInit {
   readonly start: Omit<StartApp, 'type' | 'directory' | 'entry'>
@@ -62,6 +58,9 @@ export class AppProcess {
   #hasLostSocket = false
   readonly #mask: (text: string) => string
   #lastOutput = ''
+  readonly #code: CodeTree
+  #advisedMs = -Infinity
+  #strayFile: string | undefined
   readonly socketPath: string
   readonly connections: Pool
   /** Resolves with the reason when the process exits. */
@@ -78,6 +77,8 @@ export class AppProcess {
       await writeFile(join(directory, APP_FILES.loader), 'module.exports = (url) => import(url)')
       // Otherwise Node would look for one in the shared folders above.
       await writeFile(join(directory, 'package.json'), '{}')
+      await mkdir(join(directory, APP_FILES.temporary))
+      await mkdir(join(directory, APP_FILES.home), { mode: READ_ONLY_FOLDER })
       init.signal.throwIfAborted()
       app = new AppProcess(directory, init)
       const entry = join(directory, APP_FILES.code, init.code.entry)
@@ -97,26 +98,16 @@ export class AppProcess {
     if (start.database) database.listen(join(directory, APP_FILES.database)).unref()
     const root = join(directory, APP_FILES.code)
     const script = isSingleExecutable() ? undefined : realpathSync(process.argv[1] ?? '')
-    const { NODE_EXTRA_CA_CERTS, SSL_CERT_FILE, SSL_CERT_DIR } = process.env
-    const inherited = { NODE_EXTRA_CA_CERTS, SSL_CERT_FILE, SSL_CERT_DIR }
     const child = spawn(process.execPath, [...(script ? [script] : []), 'app-process'], {
       cwd: join(root, code.cwd ?? ''),
-      // Pass Node's flags through the environment, because the single executable ignores them on the command line.
-      env: {
-        ...inherited,
-        ...(childProcesses && { PATH: process.env.PATH ?? '/usr/local/bin:/usr/bin:/bin' }),
-        TZ: 'UTC',
-        TMPDIR: directory,
-        HOME: directory,
-        NODE_ENV: 'production',
-        NODE_OPTIONS: nodeOptions(directory, script, init),
-      },
+      env: environmentOf({ directory, script, code, childProcesses, memoryMiB: start.memoryMiB }),
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
       detached: true, // so that Ctrl-C reaches only the node, which drains requests first
     })
     const aborting = addAbortListener(signal, () => void this.kill())
     this.#child = child
     this.#directory = directory
+    this.#code = code
     this.#mask = maskerOf([start.apiKey, encodeURIComponent(start.apiKey), ...Object.values(start.secrets)])
     this.socketPath = join(directory, APP_FILES.socket)
     this.connections = new Pool('http://app', {
@@ -126,14 +117,18 @@ export class AppProcess {
       headersTimeout: 0,
       bodyTimeout: 0,
     })
-    const touching = setInterval(() => void touch(code, root), TOUCH_MS).unref()
-    const print = (line: string): void => {
+    const touching = setInterval(() => void this.#touch(), TOUCH_MS).unref()
+    const checking = setInterval(() => void this.#reportStrayFile(log), STRAY_CHECK_MS).unref()
+    const print = (line: string, isError = true): void => {
       const text = this.#mask(line)
-      log.add(text)
+      log.add(text, isError)
       this.#lastOutput = `\n${`${this.#lastOutput}\n${text}`.slice(1).slice(-ERROR_CHARS_MAX)}`
+      if (!code.scratch || performance.now() < this.#advisedMs + ADVICE_MS || !isDeniedWrite(text)) return
+      this.#advisedMs = performance.now()
+      log.add(`debros: ${READ_ONLY_ADVICE}`, true)
     }
-    if (child.stdout) readOutputLines(child.stdout, print)
-    if (child.stderr) readOutputLines(child.stderr, print)
+    if (child.stdout) readOutputLines(child.stdout, (line) => print(line, false), start.isScript)
+    if (child.stderr) readOutputLines(child.stderr, print, start.isScript)
     child.on('error', (error) => print(error.message))
     child.on('exit', () => {
       killGroup(child)
@@ -147,6 +142,7 @@ export class AppProcess {
     }).finally(() => {
       this.#lifetime.abort()
       clearInterval(touching)
+      clearInterval(checking)
       aborting[Symbol.dispose]()
       void this.connections.destroy()
       database.close()
@@ -157,6 +153,35 @@ export class AppProcess {
   /** Whether the process can take requests. */
   get isRunning(): boolean {
     return this.#child.connected && !this.#hasLostSocket
+  }
+
+  get hasDeniedWrite(): boolean {
+    return this.#advisedMs > -Infinity
+  }
+
+  /** The one that the periodic check has found. */
+  get strayFile(): string | undefined {
+    return this.#strayFile
+  }
+
+  /** Looks for a file outside the scratch paths. Only root can write one. */
+  async findStrayFile(): Promise<string | undefined> {
+    if (this.#code.scratch === undefined || process.geteuid?.() !== 0) return undefined
+    const [inHome] = await readdir(join(this.#directory, APP_FILES.home)).catch(() => [])
+    return inHome ? `~/${inHome}` : await findStrayFile(this.#code, join(this.#directory, APP_FILES.code))
+  }
+
+  async #reportStrayFile(log: AppProcessInit['log']): Promise<void> {
+    if (this.#strayFile !== undefined) return
+    this.#strayFile = await this.findStrayFile()
+    if (this.#strayFile) log.add(`debros: the app has written ${this.#strayFile}. ${READ_ONLY_ADVICE}`, true)
+  }
+
+  async #touch(): Promise<void> {
+    const now = new Date()
+    for (const name of [APP_FILES.temporary, APP_FILES.home])
+      await lutimes(join(this.#directory, name), now, now).catch(() => {}) // the process may have ended
+    await touch(this.#code, join(this.#directory, APP_FILES.code))
   }
 
   /** Resolves with true if the socket's file vanishes, as when the system cleans `/tmp`, or with false on exit. */
@@ -192,7 +217,9 @@ export class AppProcess {
     )
     if (!problem) return
     throw deployFailed(
-      `the health check ("health" in debros.json), GET ${url}, got ${problem}${await this.lastOutput()}`,
+      withAdvice(
+        `the health check ("health" in debros.json), GET ${url}, got ${problem}${await this.lastOutput()}`,
+      ),
     )
   }
 
@@ -218,17 +245,22 @@ export class AppProcess {
   /** Runs a scheduled event in the app. Resolves with the server code's error, if any. Rejects if the process exits. */
   async tick(event: ScheduledEvent, lock: RecordLock): Promise<string | undefined> {
     if (lock.leftMs() <= 0) throw deployFailed('the lock was lost')
-    const sendLease = (): void => this.#send({ type: 'lease', untilMs: machineMs() + lock.leftMs() })
-    sendLease()
-    using _timer = setInterval(sendLease, LEASE_RENEWAL_MS)
+    using _lease = this.keepLeased(lock)
     return await this.#call({ type: 'tick', event }, TICK_MS_MAX)
   }
 
-  /** Runs a process that was started as a script. Resolves with how it ended, unless it has succeeded. */
-  async runScript(): Promise<string | undefined> {
+  /** Until the result is disposed of, the process kills itself when the lock expires, even if this node hangs. */
+  keepLeased(lock: RecordLock): Disposable {
+    const sendLease = (): void => this.#send({ type: 'lease', untilMs: machineMs() + lock.leftMs() })
+    sendLease()
+    return setInterval(sendLease, LEASE_RENEWAL_MS)
+  }
+
+  /** Runs a process that was started as a script. It has no exit code if a signal has ended it. */
+  async runScript(): Promise<{ readonly exitCode: number | undefined; readonly how: string }> {
     this.#send({ type: 'run' })
-    const [how] = (await this.ended).split('\n', 1)
-    return this.#child.exitCode === 0 ? undefined : how
+    const [how = ''] = (await this.ended).split('\n', 1)
+    return { exitCode: this.#child.exitCode ?? undefined, how }
   }
 
   #send(message: ToApp): void {
@@ -248,15 +280,6 @@ export class AppProcess {
   }
 }
 
-function withAdvice(error: string): string {
-  if (error.includes('--allow-child-process'))
-    return `${error}\nTo allow that, set "childProcesses": true in debros.json`
-  const lacksFile = /Cannot find (?:module|package)|ENOENT/.test(error)
-  return lacksFile
-    ? `${error}\nIf the file exists in the project, list it in "include" in debros.json`
-    : error
-}
-
 /** Ends what the process has started. */
 function killGroup({ pid }: ChildProcess): void {
   try {
@@ -264,30 +287,4 @@ function killGroup({ pid }: ChildProcess): void {
   } catch {
     // The group is empty.
   }
-}
-
-/**
- * The Node flags for an app's process. The permission model keeps well-behaved code out of the data directory, but is
- * not a sandbox.
- */
-function nodeOptions(
-  directory: string,
-  script: string | undefined,
-  { start: { memoryMiB }, childProcesses }: AppProcessInit,
-): string {
-  const known = process.allowedNodeEnvironmentFlags
-  const program =
-    script === undefined ? [] : ['../..', '../../../package.json'].map((path) => join(script, path))
-  // An ORM makes much short-lived garbage. The young generation takes three times this.
-  const semiSpaceMiB = memoryMiB >= 1024 ? 32 : memoryMiB >= 512 ? 16 : 8
-  return [
-    known.has('--permission') ? '--permission' : '--experimental-permission',
-    ...['--allow-net', '--allow-worker', '--allow-addons'].filter((flag) => known.has(flag)),
-    ...(childProcesses ? ['--allow-child-process'] : []),
-    ...[directory, ...program, ...SYSTEM_FILES].map((path) => `--allow-fs-read=${JSON.stringify(path)}`),
-    `--allow-fs-write=${JSON.stringify(directory)}`,
-    '--disable-warning=SecurityWarning --disable-warning=ExperimentalWarning',
-    // Cap the heap, or V8 would let uncollected garbage exceed the app's memory limit.
-    `--max-old-space-size=${Math.floor(memoryMiB * 0.6)} --max-semi-space-size=${semiSpaceMiB}`,
-  ].join(' ')
 }

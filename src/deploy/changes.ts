@@ -1,7 +1,7 @@
 /** The changes that a deploy key can make to an app. Each computes a new state, which `switchTo` commits. */
 import { randomBytes } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
-import { errorMessage } from '../base/index.ts'
+import { errorMessage, READ_ONLY_CODE_LEVEL } from '../base/index.ts'
 import type { Member } from '../raft/index.ts'
 import { clockOf } from './cluster-clock.ts'
 import {
@@ -15,6 +15,7 @@ import {
   NOTHING_RESTORED,
   parseAs,
   type Switched,
+  treesOf,
 } from './format/index.ts'
 import { currentManifestOf, type HostedApp } from './hosted-app.ts'
 import { callMembers } from './members.ts'
@@ -143,16 +144,22 @@ export function restoredOf({ records }: HostedApp): AppState | undefined {
   return records.get<AppState>('restored').value
 }
 
+export async function checkUploaded({ node, site }: HostedApp, contents: readonly Content[]): Promise<void> {
+  const sizes = await node.deployments.chunkSizes(site.namespace)
+  const isWhole = ({ chunks, size }: Content): boolean =>
+    chunks.reduce((sum, hash) => sum + (sizes.get(hash) ?? Number.NaN), 0) === size
+  if (!contents.every(isWhole)) throw deployFailed('some files have not arrived; deploy again')
+}
+
 export async function withVersion(app: HostedApp, state: AppState, content: Content): Promise<AppState> {
   if (content.size > DEPLOY_LIMITS.manifestBytes) throw deployFailed('the list of files exceeds 16 MiB')
   const manifest = await app.contents.manifest(content)
   if (!isDeepStrictEqual(parseAs(MANIFEST, 'the deployment', manifest), manifest))
     throw deployFailed('the manifest lacks settings')
-  const sizes = await app.node.deployments.chunkSizes(app.site.namespace)
-  const isWhole = ({ chunks, size }: Content): boolean =>
-    chunks.reduce((sum, hash) => sum + (sizes.get(hash) ?? Number.NaN), 0) === size
-  if (![content, ...deployedContents(manifest)].every(isWhole))
-    throw deployFailed('some files have not arrived; deploy again')
+  const isNewKind = manifest.worker !== undefined || treesOf(manifest).some(({ scratch }) => scratch)
+  if (isNewKind && app.node.featureLevel.inForce < READ_ONLY_CODE_LEVEL)
+    throw deployFailed('this deployment needs a finalized upgrade; run "debros cluster finalize"')
+  await checkUploaded(app, [content, ...deployedContents(manifest)])
   const secrets = { ...state.secrets }
   for (const name of manifest.generatedSecrets) secrets[name] ??= rotated(undefined)
   // An identical deployment adds no version, so that retries do not evict versions from the rollback history.

@@ -21,12 +21,18 @@ import type { HostedApp } from './hosted-app.ts'
 import { callMembers } from './members.ts'
 import { monitorOf } from './monitor.ts'
 import { type DeployCaller, deploy } from './new-deployment.ts'
+import { runOnce } from './scripts.ts'
 
 const SESSION_MS = 60 * 60_000
 const HEARTBEAT_MS = 10_000
-/** A caller that reads more slowly misses lines of output. */
+/** A caller that reads more slowly misses lines of a release script's output. */
 const UNREAD_BYTES_MAX = 4 * 1024 * 1024
-const DEPLOYMENT = z.object({ manifest: CONTENT, page: z.enum(['report', 'strict']).optional() })
+const DEPLOYMENT = z.object({
+  manifest: CONTENT,
+  page: z.enum(['report', 'strict']).optional(),
+  needsHome: z.boolean().optional(),
+})
+const SCRIPT = z.object({ code: CONTENT, name: z.string().max(200) })
 const SECRET_CHANGE = z.object({
   name: SECRET_NAME,
   change: z.enum(['set', 'delete', 'rotate']),
@@ -67,6 +73,10 @@ const HANDLERS: Handlers = {
     using _heartbeat = setInterval(() => caller.report({}), HEARTBEAT_MS)
     return await deploy(app, read(DEPLOYMENT, body), caller)
   },
+  async run(app, body, { report }) {
+    using _heartbeat = setInterval(() => report({}), HEARTBEAT_MS)
+    return await runOnce(app, read(SCRIPT, body), report)
+  },
   rollback: (app, body) =>
     switchTo(app, (state) => rolledBack(state, read(z.object({ to: z.int().optional() }), body).to)),
   activate: (app) => switchTo(app, (state) => activated(app, state)),
@@ -100,7 +110,11 @@ export async function serveDeployCall(
   const app = apps.get(namespace)
   const report = (progress: DeployProgress): void => {
     if (!request.headers.accept?.includes(PROGRESS_TYPE) || response.destroyed) return
-    if (progress.output !== undefined && response.writableLength > UNREAD_BYTES_MAX) return
+    if (progress.output !== undefined && response.writableLength > UNREAD_BYTES_MAX) {
+      // What a one-off script prints may be its result, so a gap must not pass unnoticed.
+      if (name === 'run') response.destroy()
+      return
+    }
     if (!response.headersSent)
       response.writeHead(200, {
         'content-type': PROGRESS_TYPE,

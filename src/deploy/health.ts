@@ -5,6 +5,7 @@ import type { ResponseCounts } from './recent-responses.ts'
 import { describeUnreadable } from './records.ts'
 import type { RunningApp } from './running-app.ts'
 import { scheduleProblems } from './schedules.ts'
+import { workerProblems } from './worker.ts'
 
 interface CheckedApp extends RunningApp {
   readonly certificates: AppCertificates
@@ -57,6 +58,8 @@ function otherProblems(app: CheckedApp): AppProblem[] {
   else if (app.awaitsActivation) add('deployment', 'was restored, and awaits "debros deploy activate"')
   else if (app.state.current === undefined) add('deployment', NOT_DEPLOYED)
   if (live?.hasFailedRecently) add('process', 'has crashed in the last minute')
+  if (live?.strayFile) add('process', 'has written a file that will be lost (see "debros logs")')
+  add('process', ...workerProblems(app))
   add('certificate', ...app.certificates.certificateProblems(app))
   add('schedule', ...scheduleProblems(app))
   if (failed >= ERRORS.count && failed > ERRORS.share * total)

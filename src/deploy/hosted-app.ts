@@ -1,7 +1,6 @@
 import type { Socket } from 'node:net'
 import type { AppHealth, IssuedKey, KeyInit } from '../api/index.ts'
 import { type ResolvedProvider, resolveProviders } from '../auth/index.ts'
-import { assert } from '../base/index.ts'
 import { pause } from '../base/system/index.ts'
 import { AppLog } from './app-log.ts'
 import { APP_START_MS, AppProcess, type AppProcessInit } from './app-process.ts'
@@ -37,6 +36,8 @@ interface SpawnInit extends Pick<AppProcessInit, 'code' | 'log' | 'signal'> {
   readonly role: Pick<StartApp, 'args' | 'servesRequests' | 'hasSchedules' | 'isScript'>
   /** Collects the kinds of requests on the process's database socket. */
   readonly socketUses?: Set<string>
+  /** @default the key that the app's processes on this node share */
+  readonly apiKey?: string
 }
 
 export class HostedApp implements RunningApp {
@@ -212,17 +213,9 @@ export class HostedApp implements RunningApp {
     }
   }
 
-  async startReleaseScript(
-    manifest: Manifest,
-    { secrets }: AppState,
-    log: AppProcessInit['log'],
-    signal: AbortSignal,
-  ): Promise<AppProcess> {
-    await this.#checkMayRun(manifest)
-    const role = { args: [], servesRequests: false, hasSchedules: false, isScript: true }
-    const { release: code } = manifest
-    assert(code !== undefined, 'the deployment has a release script')
-    return await this.#spawn({ manifest, secrets, code, role, log, signal })
+  async startScript(init: Omit<SpawnInit, 'role'>): Promise<AppProcess> {
+    await this.#checkMayRun(init.manifest)
+    return await this.#spawn({ ...init, role: scriptRole(init.code) })
   }
 
   async #checkMayRun(manifest: Manifest): Promise<void> {
@@ -243,7 +236,7 @@ export class HostedApp implements RunningApp {
 
   #start(manifest: Manifest, { secrets }: AppState): AppRelease {
     if (this.#isStopped) throw deployFailed('the node is stopping')
-    const { server, scheduler, schedules } = manifest
+    const { server, scheduler, schedules, worker } = manifest
     const { log } = this
     const spawnerOf = (code: CodeTree | undefined, role: SpawnInit['role']) =>
       code &&
@@ -263,6 +256,7 @@ export class HostedApp implements RunningApp {
         servesRequests: false,
         hasSchedules: true,
       }),
+      spawnWorker: worker && spawnerOf(worker, scriptRole(worker)),
       log,
     })
     this.#releases.add(release)
@@ -270,13 +264,14 @@ export class HostedApp implements RunningApp {
     return release
   }
 
-  async #spawn({ manifest, secrets, code, role, log, signal, socketUses }: SpawnInit): Promise<AppProcess> {
+  async #spawn(init: SpawnInit): Promise<AppProcess> {
+    const { manifest, secrets, code, role, log, signal, socketUses } = init
     const { site, node, contents } = this
     const { memoryMiB, databaseSocket = true, childProcesses = false } = manifest
     // Its API key needs a quorum.
     while (!node.cluster.ready && (await pause(READY_POLL_MS, signal)));
     signal.throwIfAborted()
-    const [url, apiKey] = [node.localGatewayUrl, await this.#apiKey()]
+    const [url, apiKey] = [node.localGatewayUrl, init.apiKey ?? (await this.#apiKey())]
     const variables = url ? databaseVariables({ url, apiKey, namespace: site.namespace }, secrets) : {}
     const hasLibsql = Object.keys(code.files).some((path) => path.includes('@libsql/client/'))
     const hasSocket = databaseSocket && node.serveAppSocket !== undefined
@@ -402,6 +397,10 @@ export function currentManifestOf({ versions, current }: AppState): Content | un
 /** Identifies a state's version, manifest and secrets. States with the same id share a process. */
 function idOf(state: AppState): string {
   return JSON.stringify([state.current, currentManifestOf(state), state.secrets])
+}
+
+function scriptRole({ args = [] }: CodeTree): SpawnInit['role'] {
+  return { args, servesRequests: false, hasSchedules: false, isScript: true }
 }
 
 function keyNameOf(nodeId: string): string {

@@ -5,6 +5,8 @@ import { combinedHealth } from './health.ts'
 import type { HostedApp } from './hosted-app.ts'
 import { callMembers } from './members.ts'
 import { lastRunOf } from './schedules.ts'
+import { scriptRunsOf } from './scripts.ts'
+import { workerOf } from './worker.ts'
 
 const QUERY_PATHS: Readonly<Record<string, QueryPath>> = {
   [LINK_FRAME.statement]: 'hook',
@@ -25,6 +27,8 @@ export function monitorOf(app: HostedApp): AppMonitor {
         versions: versions.map(({ number, timeMs }) => ({ number, timeMs })),
         secrets: Object.keys(secrets).sort(),
         schedules: (app.live?.manifest.schedules ?? []).map((one) => ({ ...one, last: lastRunOf(app, one) })),
+        worker: workerOf(app),
+        runs: scriptRunsOf(app),
         certificateExpiresMs: expiries[0]?.expiresMs,
         certificates: expiries,
         health,

@@ -3,11 +3,13 @@ import { addAbortListener } from 'node:events'
 import { DebrosError, errorMessage } from '../base/index.ts'
 import { pause } from '../base/system/index.ts'
 import { unlessLate } from '../server/http/index.ts'
+import { READ_ONLY_ADVICE } from './advice.ts'
 import { switchTo, withVersion } from './changes.ts'
 import { type DeployCalls, type DeployProgress, deployFailed, type Switched } from './format/index.ts'
 import { currentManifestOf, type HostedApp } from './hosted-app.ts'
 import { type RecordLock, withLock } from './locks.ts'
 import { checkPage } from './page-check.ts'
+import { runScript } from './scripts.ts'
 import type { AppSecrets, AppState } from './types.ts'
 
 const LOCK_NAME = 'deployment'
@@ -16,7 +18,6 @@ const PENDING_SECRETS = 'pending secrets'
 const LOCK_WAIT_MS = 30_000
 const LOCK_POLL_MS = 250
 const UNLOCK_MS = 2_000
-const RELEASE_MINUTES_MAX = 15
 
 type Report = (progress: DeployProgress) => void
 
@@ -28,7 +29,7 @@ export interface DeployCaller {
 
 export function deploy(
   app: HostedApp,
-  { manifest, page }: DeployCalls['deploy'][0],
+  { manifest, page, needsHome }: DeployCalls['deploy'][0],
   { report, authorize }: DeployCaller,
 ): Promise<Switched> {
   return locked(app, async (lock) => {
@@ -46,7 +47,8 @@ export function deploy(
         checkLock()
       },
       async afterFirstStart() {
-        if (page !== undefined) await lookAtPage(app, page === 'strict', report)
+        if (page !== undefined) await lookAtPage(app, { isStrict: page === 'strict', needsHome }, report)
+        await lookAtFiles(app, report)
         checkLock()
       },
     })
@@ -92,37 +94,49 @@ async function runRelease(app: HostedApp, state: AppState, lock: RecordLock, rep
   const content = currentManifestOf(state)
   const manifest = content && (await app.contents.manifest(content))
   if (manifest?.release === undefined) return
-  const add = (output: string): void => {
-    app.log.add(`release: ${output}`)
-    report({ output })
-  }
-  const timeLimit = AbortSignal.timeout(RELEASE_MINUTES_MAX * 60_000)
-  const signal = AbortSignal.any([lock.signal, app.node.stopping, timeLimit])
-  const process = await app.startReleaseScript(manifest, state, { add }, signal).catch((error: unknown) => {
+  const script = { label: 'release', code: manifest.release, manifest, secrets: state.secrets, lock, report }
+  const {
+    exitCode,
+    how,
+    killed: why,
+  } = await runScript(app, script).catch((error: unknown) => {
     throw deployFailed(`the release script did not start, so nothing was switched: ${errorMessage(error)}`)
   })
-  const failure = await process.runScript()
-  if (failure === undefined) return
-  if (!signal.aborted && lock.leftMs() > 0)
-    throw deployFailed(`the release script failed, so nothing was switched: ${failure}`)
-  const why = timeLimit.aborted
-    ? `after ${RELEASE_MINUTES_MAX} minutes`
-    : 'because its node stopped or lost the quorum'
+  if (exitCode === 0) return
+  if (why === undefined) throw deployFailed(`the release script failed, so nothing was switched: ${how}`)
   throw new DebrosError('DEPLOY_FAILED', `the release script was killed ${why}, and nothing was switched`, {
     outcome: 'unknown',
   })
 }
 
-async function lookAtPage(app: HostedApp, isStrict: boolean, report: Report): Promise<void> {
+async function lookAtPage(
+  app: HostedApp,
+  { isStrict, needsHome }: { isStrict: boolean; needsHome: boolean | undefined },
+  report: Report,
+): Promise<void> {
   const release = app.upcoming
   if (release === undefined) throw deployFailed('another change of the app came first; retry')
   const page = await checkPage(app, release)
   report({ page })
-  if (!isStrict || page.missing.length === 0) return
+  const isRejected = needsHome && page.status === 400
+  if (!isRejected && (!isStrict || page.missing.length === 0)) return
   const output = await (await release.process())?.lastOutput()
   app.dropPrepared()
   const log = output ? `\nThe app's last output:${output}` : ''
-  throw deployFailed(
-    `the home page lacks scripts or styles, so nothing was switched ("strict" in debros.json)${log}`,
-  )
+  const problem = isRejected
+    ? `has status 400, so nothing was switched. The server may not accept the host name ${new URL(app.site.url).hostname}. If that status is intended, set "health" in debros.json`
+    : 'lacks scripts or styles, so nothing was switched. To deploy it anyway, set "strict": false in debros.json'
+  throw deployFailed(`the home page ${problem}${log}`)
+}
+
+/** Code that keeps its data in a file usually creates that as it starts, or with its first request. */
+async function lookAtFiles(app: HostedApp, report: Report): Promise<void> {
+  const process = await app.upcoming?.process()
+  const stray = await process?.findStrayFile()
+  if (stray !== undefined) {
+    app.dropPrepared()
+    throw deployFailed(`the app has written ${stray}, so nothing was switched. ${READ_ONLY_ADVICE}`)
+  }
+  if (process?.hasDeniedWrite)
+    report({ output: `A write of the app has failed. ${READ_ONLY_ADVICE}`, isError: true })
 }

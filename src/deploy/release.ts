@@ -24,6 +24,7 @@ interface ReleaseInit {
   readonly spawn: ((signal: AbortSignal) => Promise<AppProcess>) | undefined
   /** Starts a process for one tick of a schedule. */
   readonly spawnScheduler?: ReleaseInit['spawn']
+  readonly spawnWorker?: ReleaseInit['spawn']
   readonly log: AppLog
 }
 
@@ -31,6 +32,7 @@ export class AppRelease {
   readonly manifest: Manifest
   readonly spawn: ReleaseInit['spawn']
   readonly spawnScheduler: ReleaseInit['spawn']
+  readonly spawnWorker: ReleaseInit['spawn']
   readonly ended: Promise<void>
   /** The kinds of requests that its processes have sent on their database sockets. */
   readonly socketUses = new Set<string>()
@@ -43,10 +45,11 @@ export class AppRelease {
   #inFlight = 0
   #finishing: Promise<boolean[]> | undefined
 
-  constructor({ manifest, spawn, spawnScheduler, log }: ReleaseInit) {
+  constructor({ manifest, spawn, spawnScheduler, spawnWorker, log }: ReleaseInit) {
     this.manifest = manifest
     this.spawn = spawn
     this.spawnScheduler = spawnScheduler
+    this.spawnWorker = spawnWorker
     this.ended = spawn === undefined ? Promise.resolve() : this.#supervise(spawn, log)
   }
 
@@ -81,6 +84,11 @@ export class AppRelease {
   get canServe(): boolean {
     if (this.#lifetime.signal.aborted) return false
     return this.spawn === undefined || [...this.#started].some(({ isRunning }) => isRunning)
+  }
+
+  /** A file that its server has written although the folder is read-only, as native code can under root. */
+  get strayFile(): string | undefined {
+    return [...this.#started].find(({ strayFile }) => strayFile)?.strayFile
   }
 
   get inFlight(): number {

@@ -65,10 +65,10 @@ const ROUTES = {
   '/secrets': () => [process.env.FIRST, process.env.SECOND, process.env.DATABASE_URL.slice(0, 4)].join(),
   '/child': () => String(spawn('sleep', ['300']).pid),
   async '/files'() {
-    await using handle = await fs.promises.open('written', 'w')
+    await using handle = await fs.promises.open('cache/written', 'w')
     await Promise.all([handle.sync(), handle.chmod(0o640), handle.utimes(5, 5)])
-    fs.futimesSync(fs.openSync('written', 'r+'), 7, 7)
-    const { mode, mtimeMs } = fs.statSync('written')
+    fs.futimesSync(fs.openSync('cache/written', 'r+'), 7, 7)
+    const { mode, mtimeMs } = fs.statSync('cache/written')
     return [mode & 0o777, mtimeMs].join()
   },
 }
@@ -122,19 +122,25 @@ test('deployment - is checked like a page, and may own more paths and processes'
     directory,
   } = await hostedApp(1)
   const deploy = (settings: object) => {
-    writeProject(directory, { server: 'site.mjs', files: 'styles', routes: ['/'], ...settings })
+    writeProject(directory, {
+      server: 'site.mjs',
+      files: 'styles',
+      routes: ['/'],
+      scratch: ['cache'],
+      ...settings,
+    })
     return debros('deploy')
   }
   for (const folder of ['site', 'styles']) mkdirSync(join(directory, folder))
   for (const file of ['site/main.js', 'styles/style.css']) writeFileSync(join(directory, file), '')
   writeFileSync(join(directory, 'site.mjs'), SERVER)
 
-  const stopped = await deploy({ strict: true })
+  const stopped = await deploy({})
   expect(stopped).toMatch(
     /exit 1.*status 200, and 1 of its 2 scripts.*nothing was switched.*asked for \/site\/main.js/s,
   )
   expect(stopped).toContain('"include": ["site"]')
-  expect(await deploy({})).toMatch(/exit 0.*main.js is missing \(status 404\)/s)
+  expect(await deploy({ strict: false })).toMatch(/exit 0.*main.js is missing \(status 404\)/s)
   expect(await node.visit('/v1/users')).toMatch(/^40[14] /)
   expect([await node.visit('/child'), await node.visit('/files')]).toEqual([
     '200 ERR_ACCESS_DENIED',
@@ -145,7 +151,6 @@ test('deployment - is checked like a page, and may own more paths and processes'
   const owning = await deploy({
     routes: ['/', '/v1', '/health'],
     childProcesses: true,
-    strict: true,
     health: false,
   })
   expect(owning).toMatch(/exit 0.*hides the gateway's \/health, .*\/v1\/storage/s)

@@ -2,7 +2,7 @@
  * Keeps track of every process started here, and ends it by its process id when the process that started it ends, for
  * whatever reason. The same goes for directories with their data.
  */
-import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process'
+import { type ChildProcess, type SpawnOptions, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { rmSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -53,6 +53,9 @@ export async function temporaryDirectory(name: string): Promise<string> {
 }
 
 export async function removeDirectory(directory: string): Promise<void> {
-  await rm(directory, { recursive: true, force: true })
+  await rm(directory, { recursive: true, force: true }).catch(() => {
+    spawnSync('chmod', ['-R', 'u+w', directory]) // a killed node leaves its apps' read-only folders
+    return rm(directory, { recursive: true, force: true })
+  })
   directories.delete(directory)
 }

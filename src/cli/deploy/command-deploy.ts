@@ -33,6 +33,7 @@ Examples:
   $ debros deploy secret set SMTP_URL < smtp-url.txt
   $ debros deploy secret import .env.production
   $ debros deploy --namespace staging --url staging.example.org
+  $ debros deploy run scripts/backfill.js -- --since 2026-01-01
   $ debros deploy rollback
 `
 
@@ -96,7 +97,9 @@ export function addDeployCommand(context: CommandContext): void {
     return switched
   }
   onApp(deploy, context, run, describeSwitch)
-  const list = deploy.command('list').description('show the versions, schedules and names of secrets')
+  const list = deploy
+    .command('list')
+    .description('show the versions, schedules, worker, runs of scripts and names of secrets')
   onApp(list, context, (client) => client.call('list', {}), describeApp)
   const rollback = deploy
     .command('rollback')
@@ -108,6 +111,16 @@ export function addDeployCommand(context: CommandContext): void {
     (client) => client.call('rollback', { to: rollback.processedArgs[0] }),
     (result) => `${describeSwitch(result)}\nThe schema and the secrets were not rolled back.`,
   )
+  const script = deploy
+    .command('run')
+    .description("run a script once on one node, with the app's environment, and exit as it does")
+    .argument('<script>', 'a file of the project, which is uploaded with its imports')
+    .argument('[args...]', 'its arguments; put -- before options')
+  onApp(script, context, async (client) => {
+    const [path, args] = script.processedArgs
+    finish(await (await import('./run-script.ts')).runScript(client, path, args, io))
+    return undefined
+  })
   const activate = deploy
     .command('activate')
     .description('start the deployment that a restore has brought back')
@@ -281,6 +294,8 @@ function describeApp({
   versions,
   secrets,
   schedules,
+  worker,
+  runs: scripts = [],
   certificateExpiresMs,
   certificates,
   health,
@@ -301,6 +316,22 @@ function describeApp({
       : 'Nothing is deployed yet.',
     isRestored && `A deployment was restored. Start it with "${suggestedCommand('deploy activate')}".`,
     runs.length > 0 && formatTable(['SCHEDULE', 'LAST RUN', 'RESULT'], runs),
+    worker &&
+      (worker.isRunning
+        ? `The worker runs version ${worker.version} on ${worker.node}.`
+        : 'The worker is not running.'),
+    scripts.length > 0 &&
+      formatTable(
+        ['SCRIPT', 'STARTED', 'NODE', 'RESULT'],
+        scripts
+          .toReversed()
+          .map(({ script, timeMs, node, result }) => [
+            visible(script),
+            timeOf(timeMs),
+            node,
+            result ?? 'running, or unknown',
+          ]),
+      ),
     secrets.length > 0 && `Secrets: ${secrets.join(', ')}`,
     certificateExpiresMs && `The certificate expires at ${timeOf(certificateExpiresMs)}.`,
     ...certificates

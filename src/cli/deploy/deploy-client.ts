@@ -34,6 +34,7 @@ const MISDIRECTED = 421
 /** Calls that are not idempotent: a retry could roll back twice, or undo somebody else's change. */
 const NOT_RETRIED: ReadonlySet<keyof DeployCalls> = new Set([
   'deploy',
+  'run',
   'rollback',
   'activate',
   'secret',
@@ -43,6 +44,8 @@ const NOT_RETRIED: ReadonlySet<keyof DeployCalls> = new Set([
 
 const RELEASE_UNKNOWN =
   ' The release script may have done some or all of its work. Only another deploy runs it again.'
+
+const RUN_UNKNOWN = ' The script may have done some or all of its work, and may still run.'
 
 export interface DeployTarget {
   readonly url?: string
@@ -143,7 +146,7 @@ export class DeployClient {
       if (NOT_RETRIED.has(name) && body.outcome !== 'not-applied')
         throw new DebrosError(
           'DEPLOY_FAILED',
-          `${message}\nThe outcome is unknown; check "${suggestedCommand('deploy list')}".${name === 'deploy' && this.project.release ? RELEASE_UNKNOWN : ''}`,
+          `${message}\nThe outcome is unknown; check "${suggestedCommand('deploy list')}".${name === 'run' ? RUN_UNKNOWN : name === 'deploy' && this.project.release ? RELEASE_UNKNOWN : ''}`,
           { outcome: 'unknown' },
         )
       if (performance.now() > untilMs) throw deployFailed(message)

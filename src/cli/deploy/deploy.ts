@@ -1,4 +1,5 @@
-import { SERVED_LEVEL_MIN } from '../../base/index.ts'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { READ_ONLY_CODE_LEVEL, SERVED_LEVEL_MIN } from '../../base/index.ts'
 import { newClient } from '../../client/index.ts'
 import {
   deployFailed,
@@ -8,6 +9,7 @@ import {
   isReserved,
   type Switched,
 } from '../../deploy/format/index.ts'
+import { suggestedCommand } from '../connect/suggested-command.ts'
 import { type Io, processStreams } from '../io.ts'
 import { readMigrations } from '../migrate/folder.ts'
 import { type MigrateOptions, migrateDatabase } from '../migrate/migrator.ts'
@@ -21,6 +23,8 @@ import { describePage, pageWarnings } from './page-report.ts'
 
 const UPLOAD_CONCURRENCY = 8
 const HASHES_PER_CALL = 10_000
+/** The old worker may take 30 seconds to end. The new one must then last for `stable` polls. */
+const WORKER_POLLS = { ms: 1_000, stable: 6, max: 120 }
 const MIGRATOR = /drizzle-orm[/\\]libsql[/\\]migrator\.c?js$/
 const OWN_MIGRATOR =
   'Warning: the app calls Drizzle\'s migrate(). That is safe with its default table. With a custom "migrationsTable", ' +
@@ -45,7 +49,12 @@ export async function deployProject(
     throw deployFailed(
       `the cluster is below feature level ${SERVED_LEVEL_MIN}: upgrade all nodes, and run "debros cluster finalize". Nothing was changed`,
     )
-  const { manifest, chunks, notes, nativeModules } = await packageOf(project, code)
+  const isReadOnly = featureLevel >= READ_ONLY_CODE_LEVEL
+  if (!isReadOnly && code.worker !== undefined)
+    throw deployFailed(
+      'a worker needs a finalized upgrade: run "debros cluster finalize". Nothing was changed',
+    )
+  const { manifest, chunks, notes, nativeModules } = await packageOf(project, code, isReadOnly)
   const platforms = nativeModules.length > 0 ? (await client.call('platforms', {})).platforms : []
   for (const note of [...notes, ...nativeWarnings(nativeModules, platforms)]) io.error(note)
   if (
@@ -54,22 +63,51 @@ export async function deployProject(
   )
     io.error(OWN_MIGRATOR)
   if (code.server !== undefined) await warnOfHiddenRoutes(project.routes ?? [], io)
-  const due = await missingOf(client, chunks)
-  await upload(client, groupChunks(due), io)
+  await uploadMissing(client, chunks, io)
   if (project.migrations !== undefined && !(await migrate(client, project.migrations, options, io)))
     return undefined
-  const isStrict = options.strict === true || project.strict === true
-  const page = options.dev || project.health === false ? undefined : isStrict ? 'strict' : 'report'
+  const isStrict = options.strict === true || project.strict !== false
+  const hasPage = !options.dev && project.health !== false && (project.server ?? project.files) !== undefined
+  const page = !hasPage ? undefined : isStrict ? 'strict' : 'report'
+  const needsHome = project.health === undefined
   if (code.release !== undefined)
     io.out(
       `Running ${project.release} on one node, if this is a new version. Ctrl-C does not cancel the deployment.`,
     )
-  return await client.call('deploy', { manifest, page }, ({ output, page }) => {
+  const switched = await client.call('deploy', { manifest, page, needsHome }, ({ output, page }) => {
     if (output !== undefined) io.out(`  ${visible(output)}`)
     if (page === undefined) return
     io.out(describePage(page))
     for (const warning of pageWarnings(page, project, code)) io.error(warning)
   })
+  if (code.worker !== undefined && !options.dev) await watchWorker(client, switched, io)
+  return switched
+}
+
+/** Only one worker may run, so the new one cannot be tried before the switch. */
+async function watchWorker(client: DeployClient, { current }: Switched, io: Io): Promise<void> {
+  io.out(`Version ${current} is deployed. Waiting for its worker to start.`)
+  let stablePolls = 0
+  for (let poll = 0; poll < WORKER_POLLS.max; poll++) {
+    const { worker, current: live } = await client.call('list', {})
+    if (live !== current) return
+    const isNew = worker?.version === current
+    if (isNew && worker?.failures)
+      throw deployFailed(
+        `version ${current} is live, but its worker has ended. See "debros logs". To go back: ${suggestedCommand('deploy rollback')}`,
+      )
+    if (isNew && worker?.isRunning && ++stablePolls === WORKER_POLLS.stable) return
+    await sleep(WORKER_POLLS.ms)
+  }
+  throw deployFailed(`version ${current} is live, but no node has started its worker. See "debros logs"`)
+}
+
+export async function uploadMissing(
+  client: DeployClient,
+  chunks: AppPackage['chunks'],
+  io: Io,
+): Promise<void> {
+  await upload(client, groupChunks(await missingOf(client, chunks)), io)
 }
 
 async function warnOfHiddenRoutes(routes: readonly string[], io: Io): Promise<void> {

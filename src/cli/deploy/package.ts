@@ -4,6 +4,7 @@ import { hash } from 'node:crypto'
 import { existsSync, realpathSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import {
+  CODE_TREE,
   type Content,
   DEPLOY_LIMITS,
   deployFailed,
@@ -24,6 +25,7 @@ export interface AppCode {
   readonly server: CodeFiles | undefined
   readonly scheduler: CodeFiles | undefined
   readonly release: CodeFiles | undefined
+  readonly worker: CodeFiles | undefined
   readonly isFolder: boolean
 }
 
@@ -41,22 +43,35 @@ export async function codeOf(project: Project): Promise<AppCode> {
   const folder = server === undefined || isFile(server) ? undefined : server
   checkFields(project, folder !== undefined)
   const entry = folder === undefined ? server : entryOf(folder, project)
-  const [scheduler, release] = (['scheduler', 'release'] as const).map((field) => {
+  const [scheduler, release, worker] = (['scheduler', 'release', 'worker'] as const).map((field) => {
     const path = project[field] && built(project[field])
     if (path !== undefined && !isFile(path)) throw deployFailed(`"${field}" must be a file`)
     return path
   })
-  const publicFolders = publicFoldersOf(project).flatMap((one) =>
-    existsSync(one.folder) ? built(one.folder) : [],
-  )
+  const { shared, copied } = sourcesOf(project)
+  const { publicFolders } = shared
   if (folder && entry && publicFolders.some((one) => isInside(folder, one) && isInside(one, entry)))
     throw deployFailed(
       `"files" would publish the server's entry; give the static files a folder of their own`,
     )
-  const { include = [] } = project
+  const script = (path: string | undefined) => (path === undefined ? undefined : scriptOf(project, path))
+  return {
+    server: entry === undefined ? undefined : await collectCode({ ...shared, entry, folder, copied }),
+    scheduler: scheduler === undefined ? undefined : await collectCode({ ...shared, entry: scheduler }),
+    release: await script(release),
+    worker: await script(worker),
+    isFolder: folder !== undefined,
+  }
+}
+
+/** What all of the project's programs get besides their imports. */
+function sourcesOf(project: Project) {
+  const { include = [], migrations } = project
   const shared = {
     include: include.filter((one) => typeof one === 'string').map(built),
-    publicFolders,
+    publicFolders: publicFoldersOf(project).flatMap((one) =>
+      existsSync(one.folder) ? built(one.folder) : [],
+    ),
     cwd: built(project.cwd ?? '.'),
     transpiler: project.transpile ? new Transpiler() : undefined,
   }
@@ -64,32 +79,21 @@ export async function codeOf(project: Project): Promise<AppCode> {
     .filter((one) => typeof one !== 'string')
     .map(({ from, to }) => ({ from: built(from), to: resolve(to) }))
   // Many apps also run their ORM's migrator at their start, which reads these files.
-  const { migrations } = project
   if (migrations !== undefined && existsSync(migrations) && isInside(realpathSync('.'), built(migrations)))
     copied.push({ from: built(migrations), to: built(migrations) })
-  return {
-    server: entry === undefined ? undefined : await collectCode({ ...shared, entry, folder, copied }),
-    scheduler: scheduler === undefined ? undefined : await collectCode({ ...shared, entry: scheduler }),
-    // A script of the server's build often loads its migrations by name.
-    release:
-      release === undefined
-        ? undefined
-        : await collectCode({
-            ...shared,
-            entry: release,
-            copied,
-            folder: folder && isInside(folder, release) ? folder : undefined,
-          }),
-    isFolder: folder !== undefined,
-  }
+  return { shared, copied }
 }
 
-export async function packageOf(project: Project, code: AppCode): Promise<AppPackage> {
-  const { routes = [code.isFolder ? '/' : '/api'], args, port } = project
-  // A bare prefix such as /api is no URL of the app, and a module may well fail there.
-  const { health = routes.includes('/') ? '/' : code.isFolder && routes[0] } = project
-  const { schedules, login, generatedSecrets, memoryMiB } = project
-  const { server, scheduler, release } = code
+function scriptOf(project: Project, entry: string): Promise<CodeFiles> {
+  const { shared, copied } = sourcesOf(project)
+  // A script of the server's build often loads its modules by name.
+  const server =
+    project.server !== undefined && existsSync(project.server) ? built(project.server) : undefined
+  const folder = server && !isFile(server) && isInside(server, entry) ? server : undefined
+  return collectCode({ ...shared, entry, copied, folder })
+}
+
+function chunker(): { readonly chunks: Map<string, Buffer>; add(data: Buffer): Content } {
   const chunks = new Map<string, Buffer>()
   const add = (data: Buffer): Content => {
     const content: Content = { size: data.length, chunks: [] }
@@ -101,17 +105,42 @@ export async function packageOf(project: Project, code: AppCode): Promise<AppPac
     }
     return content
   }
+  return { chunks, add }
+}
+
+export async function packageScript(
+  project: Project,
+  path: string,
+  args: readonly string[],
+): Promise<Pick<AppPackage, 'chunks' | 'notes'> & { readonly code: Content }> {
+  if (!isFile(path)) throw deployFailed(`${path} is not a file`)
+  const files = await scriptOf(project, built(path))
+  const { chunks, add } = chunker()
+  const tree = parseAs(CODE_TREE, 'the script', { ...treeOf(files, add, project.scratch ?? []), args })
+  return { code: add(Buffer.from(JSON.stringify(tree))), chunks, notes: files.notes }
+}
+
+/** `isReadOnly` is false for a cluster that cannot run such code yet. */
+export async function packageOf(project: Project, code: AppCode, isReadOnly = true): Promise<AppPackage> {
+  const { routes = [code.isFolder ? '/' : '/api'], args, port } = project
+  // A bare prefix such as /api is no URL of the app, and a module may well fail there.
+  const { health = routes.includes('/') ? '/' : code.isFolder && routes[0] } = project
+  const { schedules, login, generatedSecrets, memoryMiB } = project
+  const { server, scheduler, release, worker } = code
+  const { chunks, add } = chunker()
+  const scratch = isReadOnly ? (project.scratch ?? []) : undefined
   const site = await packageSite(project, add)
   const manifest: Manifest = { routes, schedules, login, generatedSecrets, memoryMiB, ...site }
   if (server) {
-    manifest.code = { ...treeOf(server, add), args, port }
+    manifest.code = { ...treeOf(server, add, scratch), args, port }
     manifest.health = health || undefined
   }
   if (project.databaseSocket === false) manifest.databaseSocket = false
-  if (scheduler) manifest.scheduler = treeOf(scheduler, add)
-  if (release) manifest.release = treeOf(release, add)
+  if (scheduler) manifest.scheduler = treeOf(scheduler, add, scratch)
+  if (release) manifest.release = treeOf(release, add, scratch)
+  if (worker) manifest.worker = treeOf(worker, add, scratch)
   if (project.childProcesses) manifest.childProcesses = true
-  const trees = [server, scheduler, release].filter((one) => one !== undefined)
+  const trees = [server, scheduler, release, worker].filter((one) => one !== undefined)
   const shadowed = server ? shadowedRoutesAdvice('.', routes) : []
   return {
     manifest: add(Buffer.from(JSON.stringify(parseAs(MANIFEST, 'the deployment', manifest)))),
@@ -126,6 +155,8 @@ function checkFields(project: Project, isFolder: boolean): void {
   for (const field of ['args', 'port', 'health'] as const)
     if (project[field] && project.server === undefined) throw deployFailed(`"${field}" needs a "server"`)
   if (project.cwd !== undefined && isFile(project.cwd)) throw deployFailed('"cwd" must be a folder')
+  if (project.scratch?.some((path) => isInside(resolve(path), resolve('.'))))
+    throw deployFailed('"scratch" must name single folders, not the whole project')
   if (isFolder && project.schedules.length > 0 && project.scheduler === undefined)
     throw deployFailed(
       'the schedules of a server folder need a "scheduler": a module that exports "scheduled"',

@@ -27,11 +27,14 @@ const PROJECT = z.strictObject({
   transpile: z.boolean().optional(),
   scheduler: PATH.optional(),
   release: PATH.optional(),
+  worker: PATH.optional(),
+  /** The folders that the code may write to, and whose files it can do without. */
+  scratch: z.array(PATH).optional(),
   childProcesses: z.boolean().optional(),
   databaseSocket: z.boolean().optional(),
   health: z.union([HEALTH_PATH, z.literal(false)]).optional(),
   migrations: z.string().optional(),
-  /** Whether the checks that only warn older projects stop a deployment. */
+  /** `false` lets a deployment drop a column with values, or go live without its scripts and styles. */
   strict: z.boolean().optional(),
   devPort: z.int().min(1_024).max(65_000).default(5_173),
   ...APP_SETTINGS,

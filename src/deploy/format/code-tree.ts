@@ -24,14 +24,17 @@ export const CODE_TREE = z
     files: z.record(PATH, CONTENT),
     /** Symlinks. Their targets are relative to the root, too. */
     links: z.record(PATH, PATH),
+    /** The only paths that the code may write to. Without this field, it may write anywhere in the tree. */
+    scratch: z.array(PATH).max(100).optional(),
   })
-  .superRefine(({ entry, files, links }, context) => {
+  .superRefine(({ entry, files, links, scratch = [] }, context) => {
     const paths = new Set([...Object.keys(files), ...Object.keys(links)])
     if (paths.size > DEPLOY_LIMITS.codeFiles) context.addIssue(`has over ${DEPLOY_LIMITS.codeFiles} files`)
     if (Object.values(files).reduce((sum, { size }) => sum + size, 0) > DEPLOY_LIMITS.codeBytes)
       context.addIssue('exceeds 512 MiB')
     if (!Object.hasOwn(files, entry)) context.addIssue(`lacks its entry, ${entry}`)
-    for (const path of paths)
+    for (const path of scratch) if (Object.hasOwn(links, path)) context.addIssue(`has ${path} as a symlink`)
+    for (const path of [...paths, ...scratch])
       for (let parent = dirname(path); parent !== dirname(parent); parent = dirname(parent))
         if (paths.has(parent)) return context.addIssue(`has ${path}, but ${parent} is not a folder`)
   })

@@ -5,7 +5,7 @@
 import { Cron } from 'croner'
 import { z } from 'zod'
 import { DebrosError, errorMessage } from '../../base/index.ts'
-import { CODE_TREE } from './code-tree.ts'
+import { CODE_TREE, type CodeTree } from './code-tree.ts'
 import { CONTENT, type Content, DEPLOY_LIMITS } from './content.ts'
 import { SITE_RULES } from './site-rules.ts'
 
@@ -82,6 +82,8 @@ export const MANIFEST = z
     databaseSocket: z.literal(false).optional(),
     /** A script that runs once, before this deployment first starts. */
     release: CODE_TREE.optional(),
+    /** A script that keeps running, on one node at a time. */
+    worker: CODE_TREE.optional(),
     childProcesses: z.literal(true).optional(),
   })
   .superRefine(({ files, server, code, scheduler, schedules }, context) => {
@@ -96,10 +98,15 @@ export const MANIFEST = z
   })
 export type Manifest = z.output<typeof MANIFEST>
 
-export function deployedContents({ files, server, code, scheduler, release }: Manifest): Content[] {
+export function treesOf({ code, scheduler, release, worker }: Manifest): CodeTree[] {
+  return [code, scheduler, release, worker].filter((tree) => tree !== undefined)
+}
+
+export function deployedContents(manifest: Manifest): Content[] {
+  const { files, server } = manifest
   return [
     server,
-    ...[code, scheduler, release].flatMap((tree) => Object.values(tree?.files ?? {})),
+    ...treesOf(manifest).flatMap((tree) => Object.values(tree.files)),
     ...Object.values(files).flatMap((file) => [file, file.gzip, file.br]),
   ].filter((one) => one !== undefined)
 }

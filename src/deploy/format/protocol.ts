@@ -33,14 +33,15 @@ export interface PageReport {
 }
 
 /**
- * A caller that accepts this type may get the response to `deploy` as lines of `DeployProgress`, with status 200. The
+ * A caller that accepts this type may get the response to `deploy` or `run` as lines of `DeployProgress`, with status 200. The
  * last line has the call's own status and body. Empty objects keep proxies from closing the connection.
  */
 export const PROGRESS_TYPE = 'application/x-ndjson'
 
 export interface DeployProgress {
-  /** A line of the release script's output. */
+  /** A line of a script's output, and whether it went to standard error. */
   readonly output?: string
+  readonly isError?: boolean
   readonly page?: PageReport
   readonly result?: { readonly status: number; readonly body: object }
 }
@@ -57,8 +58,20 @@ export interface DeployCalls {
   /** See `encodeChunks`. */
   chunks: [Uint8Array, Nothing]
   platforms: [Nothing, { readonly platforms: readonly NodePlatform[] }]
-  /** `page` asks for a check of the home page, and says whether missing assets stop the deployment. */
-  deploy: [{ readonly manifest: Content; readonly page?: 'report' | 'strict' | undefined }, Switched]
+  /**
+   * `page` asks for a check of the home page, and says whether missing assets stop the deployment. With `needsHome`, so
+   * does the status 400.
+   */
+  deploy: [
+    {
+      readonly manifest: Content
+      readonly page?: 'report' | 'strict' | undefined
+      readonly needsHome?: boolean | undefined
+    },
+    Switched,
+  ]
+  /** `code` is the JSON of a `CodeTree`. */
+  run: [{ readonly code: Content; readonly name: string }, { readonly exitCode: number }]
   rollback: [{ readonly to?: number | undefined }, Switched]
   activate: [Nothing, Switched]
   secret: [

@@ -10,7 +10,14 @@ export const CALLER_HEADER = 'x-debros-caller'
  * The files in the process's private directory. `loader` imports the code, because in the single executable,
  * `import()` only works when called from a real file.
  */
-export const APP_FILES = { code: 'app', loader: 'load.cjs', socket: 'http', database: 'db' } as const
+export const APP_FILES = {
+  code: 'app',
+  loader: 'load.cjs',
+  socket: 'http',
+  database: 'db',
+  temporary: 'tmp',
+  home: 'home',
+} as const
 export const HEADER_BYTES_MAX = 256 * 1024
 
 export interface StartApp {

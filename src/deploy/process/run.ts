@@ -1,6 +1,7 @@
 /** The process that runs an app's server code. Its node starts it as `debros app-process`. */
 
 import { createRequire, Module } from 'node:module'
+import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { inspect } from 'node:util'
@@ -19,6 +20,12 @@ const SERVER_VARIABLES = {
   HOSTNAME: 'localhost', // with an IP address, Next.js takes its own rewrites for external ones
   PROTOCOL_HEADER: 'x-forwarded-proto', // SvelteKit assumes HTTPS otherwise
 }
+
+/**
+ * Replaces this process's own flags, which would deny a child even its script. Node copies them into a child's
+ * NODE_OPTIONS unless that has the word `--permission`. As the name of a condition, it means nothing to any Node.
+ */
+const FOR_CHILDREN = '--conditions="no --permission flags"'
 
 interface RunningApp extends Partial<SocketHandler> {
   run?(): void
@@ -58,14 +65,21 @@ export function runAppProcess(): Promise<never> {
 async function start(init: StartApp, terminate: () => Promise<void>): Promise<RunningApp> {
   const servers = await AppServers.intercept(init.port)
   Object.assign(process.env, SERVER_VARIABLES, { PORT: String(servers.port) }, init.variables, init.secrets)
+  process.env.NODE_OPTIONS = `${init.secrets.NODE_OPTIONS ?? ''} ${FOR_CHILDREN}`.trim()
   await patchBuiltins(join(init.directory, APP_FILES.loader))
   process.setSourceMapsEnabled(true)
   await useDatabaseSocket(init)
-  if (init.isScript) return { run: () => runScript(init), finish: terminate }
+  if (init.isScript) {
+    // The socket shows that the folder is in use, see `app-folders.ts`.
+    createServer((socket) => socket.destroy())
+      .listen(join(init.directory, APP_FILES.socket))
+      .unref()
+    return { run: () => runScript(init), finish: terminate }
+  }
   const exported = await load(init)
   if (init.hasSchedules && typeof exported?.scheduled !== 'function')
     throw new Error(
-      'the default export has no function "scheduled"; a Node server needs a "scheduler" in debros.json',
+      'the module exports no function "scheduled"; a Node server needs a "scheduler" in debros.json',
     )
   let app: RunningApp & SocketHandler
   if (exported && (!init.servesRequests || (typeof exported.fetch === 'function' && !servers.usesPort)))
@@ -89,10 +103,12 @@ function runMain({ entry, args = [] }: StartApp): void {
   Module.runMain(entry)
 }
 
-/** Runs the entry, and returns its default export. */
+/** Runs the entry, and returns its handlers: those of its default export, or a `scheduled` by that name. */
 async function load(init: StartApp): Promise<AppServer | undefined> {
   const { directory, entry, args } = init
   if (args !== undefined) runMain(init)
   const loader = join(directory, APP_FILES.loader)
-  return (await createRequire(loader)(loader)(pathToFileURL(entry).href)).default
+  const { default: main, scheduled } = await createRequire(loader)(loader)(pathToFileURL(entry).href)
+  if (typeof scheduled !== 'function' || typeof main?.scheduled === 'function') return main
+  return { fetch: main?.fetch?.bind(main), scheduled }
 }

@@ -16,7 +16,7 @@ const end = (why) => {
 let lease
 parentPort.on('message', (leftMs) => {
   clearTimeout(lease)
-  lease = setTimeout(end, leftMs, 'the lock of the schedule was lost')
+  lease = setTimeout(end, leftMs, 'its lock was lost')
 })
 setInterval(() => {
   if (process.ppid !== parent) end('the node has ended')

@@ -267,5 +267,5 @@ test('package - a missing lazy chunk is an error, and a missing lazy package a w
 
 test('package - a database file of its own gets a warning', async () => {
   const { notes } = await pack({ server: 'a.mjs' }, { 'a.mjs': 'import { DatabaseSync } from "node:sqlite"' })
-  expect(notes).toContain('node:sqlite is lost at every restart')
+  expect(notes).toContain('node:sqlite cannot keep a database')
 })

@@ -60,7 +60,7 @@ export async function collectCode(source: CodeSource): Promise<CodeFiles> {
   const notes = checkImports(entry, traced)
   for (const driver of new Set([...traced.localDatabases, ...localDriversOfProject()]))
     notes.push(
-      `Warning: what the code writes with ${driver} is lost at every restart. Use @libsql/client with DATABASE_URL.`,
+      `Warning: ${driver} cannot keep a database on a node, whose files do not last. Use @libsql/client with DATABASE_URL.`,
     )
   for (const path of traced.paths) listing.add(path)
   for (const file of [...files])
