@@ -8,7 +8,7 @@ import { inspect, stripVTControlCharacters } from 'node:util'
 import type { AppLogLine } from './format/index.ts'
 
 const LINES_MAX = 2_000
-/** Errors are kept beyond `LINES_MAX`, so that ordinary lines cannot push them out. */
+/** This many earlier errors are kept too, so that ordinary lines cannot push them out. */
 const ERRORS_MAX = 1_000
 /** For loggers that write errors to standard output. 50 and 60 are pino's levels. */
 const ERROR = /^debros: |Error\b|\bERROR\b|\bFATAL\b|"level": ?(?:[56]0|"error"|"fatal")/
