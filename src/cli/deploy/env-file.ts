@@ -12,6 +12,9 @@ const SET_BY_NODES = new Set([
 /** A value and the rest of its last line. A quoted one ends at the first quote, as for `parseEnv`. */
 const ASSIGNMENT = /^[ \t]*(?:export[ \t]+)?(\w+)[ \t]*=[ \t]*("[^"]*"|'[^']*'|`[^`]*`|[^#\r\n]*)(.*)/gm
 
+/** What a shell or dotenv-expand would replace: `${NAME}`, `$NAME`, `$(command)` and `\$`. */
+const EXPANDED = /\$[{(a-z_]|\\\$/i
+
 /** Tools disagree on these, and `parseEnv` would silently cut the value short. */
 function checkValues(text: string): void {
   const others = text.replace(ASSIGNMENT, (all) => all.replace(/[^\n]/g, '')).split('\n')
@@ -30,6 +33,15 @@ function checkValues(text: string): void {
   }
 }
 
+/** Neither reading is safe to assume: `pa$word` may be a password, and `$TOKEN` a reference. */
+function checkReferences(text: string, isSkipped: (name: string) => boolean): void {
+  for (const [, name = '', value = ''] of text.matchAll(ASSIGNMENT))
+    if (EXPANDED.test(value) && !value.startsWith("'") && !isSkipped(name))
+      throw deployFailed(
+        `nothing was imported: the value of ${name} has a $ that other tools expand. Write out the final value, in single quotes if it contains $`,
+      )
+}
+
 export function secretsIn(
   text: string,
   { generatedSecrets }: Project,
@@ -42,6 +54,7 @@ export function secretsIn(
   // The command's own variables hold credentials that the app must not get.
   const isSkipped = (name: string): boolean =>
     SET_BY_NODES.has(name) || name.startsWith('DEBROS_') || generatedSecrets.includes(name)
+  checkReferences(text, isSkipped)
   return {
     values: Object.fromEntries(all.filter(([name]) => !isSkipped(name))),
     skipped: all.map(([name]) => name).filter(isSkipped),

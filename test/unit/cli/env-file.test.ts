@@ -21,3 +21,15 @@ test.each(['A=1\nB: secret', 'A=-----BEGIN-----\nsecret\nsecret==', 'A=1\nsecret
     expect(() => read(text)).toThrow(/^nothing was imported(?!.*secret)/)
   },
 )
+
+test.each([`\${SECRET}`, `"x \${SECRET:-y}"`, '$SECRET', '`a$secret`', '$(cat secret)', String.raw`5\$`])(
+  '.env - rejects the value %s, which other tools expand, without repeating it',
+  (value) => {
+    expect(() => read(`B=1\nA=${value}`)).toThrow(/^(?!.*secret).*the value of A .* single quotes/i)
+  },
+)
+
+test('.env - accepts a $ that is in single quotes, names nothing, or is not imported', () => {
+  const text = `A='\${B} $C'\nB=5$ # $A\nC="$5"\nDATABASE_URL=file:$HOME/db`
+  expect(read(text)).toEqual({ A: `\${B} $C`, B: '5$', C: '$5' })
+})
