@@ -1,4 +1,4 @@
-/** Runs the SQL and the functions of docs/recipes.md as end users. test/conformance/libsql runs its social sign-in. */
+/** Runs the SQL and the functions of docs/recipes.md as end users. test/conformance/libsql runs its uploads and social sign-in. */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { text } from 'node:stream/consumers'

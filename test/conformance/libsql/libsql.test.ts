@@ -6,6 +6,7 @@ import { beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { need } from '../../needs.ts'
 import type { ProcessCluster } from '../../processes/cluster.ts'
 import { samplesOf } from '../../samples/pages.ts'
+import { fakeS3, s3Error } from '../../unit/backup/stores/fake-s3.ts'
 import { install } from '../storage/python.ts'
 import { Database, Project, pushTwice, sample, startCluster, TIMEOUT_MS } from './harness.ts'
 
@@ -38,6 +39,15 @@ async function runSample(name: string): Promise<void> {
   await project.write(name, sample(name))
   await database.node(name)
   await expectAda()
+}
+
+/** Sets up the upload recipes, with Anna in the team `a`, and Eve in `e`. */
+async function prepareUploads(): Promise<void> {
+  const recipe = (part: string) => samplesOf('docs/recipes.md').find(({ text }) => text.includes(part)).text
+  for (const name of ['uploads.ts', 'bucket.ts']) await project.write(name, recipe(`// server/${name}`))
+  await database.shell(`${recipe('CREATE TABLE teams')}${recipe('CREATE TABLE uploads')}
+    INSERT INTO teams VALUES ('a', 'A'), ('e', 'E');
+    INSERT INTO members VALUES ('anna', 'a', 'admin'), ('eve', 'e', 'admin');`)
 }
 
 async function expectAda(): Promise<void> {
@@ -195,6 +205,29 @@ describe('libSQL', { timeout: TIMEOUT_MS }, () => {
     )
     await database.node('social-app.ts')
     expect(await database.rows('SELECT count(*) FROM account')).toEqual([[3]])
+  })
+
+  test('Express: the recipe for uploads into the database', async () => {
+    await prepareUploads()
+    await database.node('uploads-app.ts')
+    expect(await database.rows('SELECT count(*), count(data) FROM uploads')).toEqual([[5, 5]])
+  })
+
+  test('Express: the recipe for uploads into a bucket', async () => {
+    const s3 = await fakeS3({
+      intercept: ({ body }) => (body.toString() === 'denied' ? s3Error(403, 'AccessDenied') : undefined),
+    })
+    await prepareUploads()
+    await database.run([process.execPath, 'uploads-app.ts'], {
+      S3_URL: `${s3.url}/b`,
+      S3_REGION: 'eu-west-1',
+      S3_ACCESS_KEY_ID: 'id',
+      S3_SECRET_ACCESS_KEY: 'secret',
+    })
+    const rows = await database.rows("SELECT 'uploads/' || id, data FROM uploads ORDER BY rowid")
+    expect(rows).toEqual([...s3.objects.keys()].map((key) => [key, null]))
+    expect(rows).toHaveLength(5)
+    expect(s3.asked[0].headers.authorization).toMatch(/Credential=id\/\d+\/eu-west-1\/s3\//)
   })
 
   test('Python: the sample', { tags: 'release' }, async () => {
