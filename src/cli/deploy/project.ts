@@ -27,6 +27,7 @@ const PROJECT = z.strictObject({
   transpile: z.boolean().optional(),
   scheduler: PATH.optional(),
   release: PATH.optional(),
+  worker: PATH.optional(),
   childProcesses: z.boolean().optional(),
   databaseSocket: z.boolean().optional(),
   health: z.union([HEALTH_PATH, z.literal(false)]).optional(),

@@ -19,7 +19,7 @@ export function addInitCommand({ program, io }: CommandContext): void {
     .command('init')
     .summary('set up a project for deployment, or create one')
     .description(
-      'Writes a debros.json for the project in this folder: SvelteKit, Next.js, Nuxt, Astro, React Router or a Node server. With a directory, creates a team task board that works offline, with Vite, React, Drizzle and Better Auth.',
+      'Writes a debros.json for the project in this folder: SvelteKit, Next.js, Nuxt, Astro, React Router, Angular or a Node server. With a directory, creates a team task board that works offline, with Vite, React, Drizzle and Better Auth.',
     )
     .argument('[dir]', 'a new or empty directory')
     .option('--package <file>', 'the tarball of debros that the app uses (default: this installation)')

@@ -9,9 +9,11 @@ import { PROJECT_FILE, type ProjectFile } from '../deploy/project.ts'
 import { shadowedRoutesAdvice } from '../deploy/shadowed-routes.ts'
 import { findOrm } from '../migrate/orms.ts'
 import { readGivenText, textOf } from '../option-values.ts'
+import { findAngular } from './angular.ts'
 import { FRAMEWORKS, type Layout, PLAIN_SERVER } from './frameworks.ts'
+import { fileOf, type Procfile, readProcfile } from './procfile.ts'
 import { devPortOf, namespaceOf } from './project-files.ts'
-import { readStartScript } from './start-script.ts'
+import { readStartScript, type StartScript } from './start-script.ts'
 
 const STRINGS = z.record(z.string(), z.string()).catch({})
 const PACKAGE = z.object({
@@ -21,6 +23,12 @@ const PACKAGE = z.object({
   devDependencies: STRINGS,
 })
 type Package = z.output<typeof PACKAGE>
+
+interface Server {
+  readonly name: string
+  readonly layout: Layout
+  readonly advice: string[]
+}
 
 /** Not all of `data`, where the project may keep files of its own. */
 const DEV_DATA = '/data/dev/'
@@ -36,10 +44,16 @@ export async function initExistingProject(dir: string): Promise<string> {
   const file = join(dir, PROJECT_FILE)
   if (existsSync(file)) throw invalid(`${PROJECT_FILE} already exists; edit it, or delete it to start again`)
   const manifest = readPackage(dir)
-  const server = findServer(dir, manifest)
   const { migrations, advice } = findMigrations(dir)
+  const scripts = { scripts: manifest.scripts, orm: migrations ? findOrm(dir)?.name : undefined }
+  const procfile = readProcfile(dir, scripts, manifest.main)
+  const start = readStartScript(scripts, procfile.web)
+  const server =
+    findFramework(dir, manifest, start) ??
+    findLoneWorker(dir, manifest, start, procfile) ??
+    findPlainServer(dir, manifest, start, procfile)
   const [namespace, devPort] = await Promise.all([namespaceOf(namingFolderOf(dir)), devPortOf(dir)])
-  const project: ProjectFile = { namespace, ...server.layout, migrations, strict: true, devPort }
+  const project: ProjectFile = { namespace, ...server.layout, ...procfile.fields, migrations, devPort }
   const isIgnored = /^\/?data(?:\/dev)?\/?$/m.test(textOf(dir, '.gitignore'))
   try {
     if (!isIgnored) appendFileSync(join(dir, '.gitignore'), `\n# The cluster of "debros dev"\n${DEV_DATA}\n`)
@@ -50,7 +64,7 @@ export async function initExistingProject(dir: string): Promise<string> {
   const { dev, build } = manifest.scripts
   return [
     `Wrote ${PROJECT_FILE} for ${server.name}${migrations ? `, with the migrations in ${migrations}` : ''}.`,
-    ...[...server.advice, ...advice, ...codeAdvice(dir, manifest, server.layout)].map(
+    ...[...server.advice, ...procfile.advice, ...advice, ...codeAdvice(dir, manifest, server.layout)].map(
       (line) => `To do: ${line}`,
     ),
     '\nDevelop with a local database:',
@@ -82,38 +96,89 @@ function readPackage(dir: string): Package {
   }
 }
 
-function findServer(dir: string, manifest: Package): { name: string; layout: Layout; advice: string[] } {
+function usedBy({ dependencies, devDependencies }: Package): (name: string) => boolean {
+  return (name) => name in dependencies || name in devDependencies
+}
+
+function findFramework(dir: string, manifest: Package, start: StartScript): Server | undefined {
   const has = (path: string): boolean => existsSync(join(dir, path))
-  const uses = (name: string): boolean => name in manifest.dependencies || name in manifest.devDependencies
-  const start = readStartScript(manifest.scripts)
   const startsOwn = ({ server, entry = 'index.js', cwd }: Layout): boolean =>
     [server, posix.join(server ?? '', entry), cwd && entry].includes(posix.normalize(start.file ?? ''))
   const framework =
-    FRAMEWORKS.find(({ dependencies }) => dependencies.some(uses)) ??
+    FRAMEWORKS.find(({ dependencies }) => dependencies.some(usedBy(manifest))) ??
+    findAngular(dir) ??
     FRAMEWORKS.find(
       ({ output, layout }) => output && (has(output) || (output.startsWith('.') && startsOwn(layout))),
     )
-  if (framework !== undefined) {
-    const { name, layout, withPublic, needs } = framework
-    const unmet = needs.filter(({ files, pattern }) => !pattern.test(textOf(dir, files)))
-    const advice = [...unmet.map((need) => need.advice), ...start.advice]
-    if (start.file !== undefined && !startsOwn(layout))
-      advice.push(
-        `This deploys ${name}'s own server, not ${start.file}. To keep yours, set "server" in ${PROJECT_FILE}`,
-      )
-    return { name, layout: { ...layout, ...(has('public') && withPublic) }, advice }
-  }
+  if (framework === undefined) return undefined
+  const { name, layout, withPublic, needs } = framework
+  const unmet = needs.filter(({ files, pattern }) => !pattern.test(textOf(dir, files)))
+  const advice = [...unmet.map((need) => need.advice), ...(framework.advice ?? []), ...start.advice]
+  if (start.file !== undefined && !startsOwn(layout))
+    advice.push(
+      `This deploys ${name}'s own server, not ${start.file}. To keep yours, set "server" in ${PROJECT_FILE}`,
+    )
+  return { name, layout: { ...layout, ...(has('public') && withPublic) }, advice }
+}
+
+/** Heroku runs `npm start` if a Procfile has no `web`, so a start script for another file still names a server. */
+function findLoneWorker(
+  dir: string,
+  manifest: Package,
+  start: StartScript,
+  procfile: Procfile,
+): Server | undefined {
+  const { web, workerFile, fields } = procfile
+  if (web !== undefined || workerFile === undefined) return undefined
+  const started = start.file ?? (existsSync(join(dir, 'server.js')) ? 'server.js' : workerFile)
+  if (fileOf(dir, started, manifest.main) !== workerFile) return undefined
+  if (fields.worker === undefined)
+    throw invalid(
+      'the only process is a worker with arguments or variables, which nodes do not pass. Move them into its file, and write "worker: node FILE" in the Procfile',
+    )
+  const check = `The start script runs no Node file, so it is left out. If it is a server, set "server" in ${PROJECT_FILE}`
+  const advice = manifest.scripts.start && start.file === undefined ? [check] : []
+  return { name: 'a worker', layout: { include: includeFor(dir, manifest, workerFile) }, advice }
+}
+
+function findPlainServer(dir: string, manifest: Package, start: StartScript, procfile: Procfile): Server {
   // The file of the start script need not exist yet: it may be the output of a build.
   const named = start.file?.replace(/^\.\/?$/, '') || undefined
   const candidates = named ? [`${named}.js`, named] : [manifest.main || 'index.js', 'server.js', 'app.js']
-  const server = candidates.find(has) ?? named
+  const server = candidates.find((path) => existsSync(join(dir, path))) ?? named
   if (server === undefined) {
     const names = FRAMEWORKS.map(({ name }) => name).join(', ')
-    throw invalid(`this project uses none of ${names}. Name its server in package.json: "start": "node FILE"`)
+    const problem = `this project uses none of ${names}, Angular with SSR. Name its server in package.json: "start": "node FILE"`
+    throw invalid([problem, ...procfile.advice].join('\n'))
   }
   // A launcher gets the app's own file as an argument.
   const isLauncher = server.startsWith('node_modules/')
   const own = (isLauncher && start.args.find((word) => /\.[cm]?[jt]s$/.test(word))) || server
+  const port = !isLauncher && /\.[cm]?[jt]s$/.test(server) ? fixedPortIn(textOf(dir, server)) : undefined
+  const advice = [...start.advice]
+  if (port !== undefined)
+    advice.push(`Check "port" in ${PROJECT_FILE}: the server on port ${port} will be public`)
+  if (procfile.web === undefined ? procfile.workerFile !== undefined : start.file === undefined)
+    advice.push(
+      `Check "server" in ${PROJECT_FILE}: the Procfile has no "web: node FILE", so ${server} is a guess`,
+    )
+  return {
+    name: 'a Node server',
+    layout: {
+      server: posix.normalize(server),
+      ...(start.args.length > 0 && { args: start.args }),
+      ...(port !== undefined && { port }),
+      ...(start.transpile && { transpile: true }),
+      include: includeFor(dir, manifest, own, isLauncher),
+      routes: ['/'],
+    },
+    advice,
+  }
+}
+
+/** What the code in the file `own` may read without importing it. */
+function includeFor(dir: string, manifest: Package, own: string, isLauncher = false): string[] {
+  const uses = usedBy(manifest)
   const [top = ''] = posix.normalize(own).split('/', 1)
   const build = PLAIN_SERVER.builds.find((name) => name === top && LOADS_BY_PATTERN.some(uses))
   const places = [...new Set(['.', posix.dirname(own)])].filter(
@@ -125,26 +190,13 @@ function findServer(dir: string, manifest: Package): { name: string; layout: Lay
   const found = [...patterns, ...configs, ...launched].flatMap((one) => globSync(one, { cwd: dir }).sort())
   const engines = PLAIN_SERVER.viewEngines.filter(uses).map((name) => `node_modules/${name}`)
   // `public` is not served as `files`, because only the server knows where it is mounted, and for whom.
-  const include = [...found.map((path) => path.replaceAll(sep, '/')), ...(build ? [build] : []), ...engines]
-  const port = !isLauncher && /\.[cm]?[jt]s$/.test(server) ? fixedPortIn(textOf(dir, server)) : undefined
-  const check = `Check "port" in ${PROJECT_FILE}: the server on port ${port} will be public`
-  return {
-    name: 'a Node server',
-    layout: {
-      server: posix.normalize(server),
-      ...(start.args.length > 0 && { args: start.args }),
-      ...(port !== undefined && { port }),
-      ...(start.transpile && { transpile: true }),
-      include,
-      routes: ['/'],
-    },
-    advice: port === undefined ? start.advice : [...start.advice, check],
-  }
+  return [...found.map((path) => path.replaceAll(sep, '/')), ...(build ? [build] : []), ...engines]
 }
 
 function codeAdvice(dir: string, { dependencies }: Package, { routes }: Layout): string[] {
   const advice = localDriversIn(dependencies).map(
-    (name) => `Replace ${name}, whose file is lost at every restart, with a libSQL driver and DATABASE_URL`,
+    (name) =>
+      `Replace ${name}, which cannot write its file in the code's read-only folder, with a libSQL driver and DATABASE_URL`,
   )
   if ('typeorm' in dependencies)
     advice.push(

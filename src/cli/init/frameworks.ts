@@ -6,7 +6,7 @@ export type Layout = Pick<
   'server' | 'entry' | 'args' | 'port' | 'include' | 'routes' | 'files' | 'immutable' | 'cwd' | 'transpile'
 >
 
-interface Framework {
+export interface Framework {
   readonly name: string
   /** The packages by which a project is recognized before its first build. */
   readonly dependencies: readonly string[]
@@ -17,6 +17,8 @@ interface Framework {
   readonly withPublic?: Layout
   /** Configuration files are programs, so they are only searched: `advice` is shown unless one of `files` matches. */
   readonly needs: readonly { readonly files: string; readonly pattern: RegExp; readonly advice: string }[]
+  /** Always shown, because no file can tell whether it is done. */
+  readonly advice?: readonly string[]
 }
 
 /** `next/image` reads its sources from inside the server's folder, where the build does not put them. */

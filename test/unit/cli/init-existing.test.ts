@@ -50,7 +50,6 @@ test.each([
     server,
     routes: ['/'],
     include: ['public'],
-    strict: true,
     devPort: expect.any(Number),
   })
 })
@@ -136,3 +135,116 @@ test.each([
   const { project, out } = await init({ scripts: { start: 'node app.js' } }, { 'app.js': code })
   expect([project.port, out.includes('will be public')]).toEqual([port, port !== undefined])
 })
+
+const PRISMA = { 'prisma/schema.prisma': 'provider = "sqlite"', 'prisma/migrations/1/migration.sql': '' }
+const DRIZZLE = { 'drizzle.config.ts': "dialect: 'sqlite'", 'drizzle/0.sql': '' }
+const todosIn = (out) => out.match(/To do.*/g) ?? []
+const containing = (texts) => texts.map((text) => expect.stringContaining(text))
+
+test.each([
+  [{ start: 'prisma migrate deploy && node app.js' }, PRISMA, []],
+  [{ start: 'npx prisma migrate deploy --schema=./prisma/schema.prisma; node app.js' }, PRISMA, []],
+  [{ prestart: 'npm run db', db: 'prisma migrate deploy', start: 'node app.js' }, PRISMA, []],
+  [{ start: 'pnpm exec drizzle-kit migrate && node app.js' }, DRIZZLE, []],
+  [{ start: 'prisma migrate deploy && node seed.js && node app.js' }, PRISMA, ['run "node seed.js"']],
+  [{ start: 'npm run db && node app.js', db: 'prisma migrate deploy && node seed.js' }, PRISMA, ['run db']],
+  [{ start: 'prisma migrate deploy --schema other.prisma && node app.js' }, PRISMA, ['other.prisma']],
+  [{ start: 'drizzle-kit migrate && node app.js' }, PRISMA, ['"drizzle-kit migrate"']],
+  [{ start: 'drizzle-kit migrate && node app.js' }, {}, ['"drizzle-kit migrate"']],
+  [
+    { start: 'prisma migrate deploy && node app.js' },
+    { 'prisma/schema.prisma': 'provider = "postgresql"' },
+    ['"prisma migrate deploy"', 'Move the schema'],
+  ],
+])('init - drops a migration from %j only if deploy applies it', async (scripts, files, todos) => {
+  const { project, out } = await init({ scripts }, files)
+  expect([project.server, todosIn(out)]).toEqual(['app.js', containing(todos)])
+})
+
+test('init - says that a local database cannot be written', async () => {
+  const { out } = await init({ dependencies: { 'better-sqlite3': '1' } }, { 'index.js': '' })
+  expect(out).toMatch(/Replace better-sqlite3.*read-only/)
+})
+
+test("init - carries over a Procfile's processes, also through scripts", async () => {
+  const Procfile =
+    '# processes\r\nweb: npm run web -- --quiet\r\nworker: yarn jobs\r\nrelease: node seed # once\r\n'
+  const scripts = { start: 'node other.js', web: 'node app.js', jobs: 'node --import tsx ./src/jobs.ts' }
+  const { project, out } = await init({ scripts }, { Procfile })
+  expect(project).toMatchObject({ server: 'app.js', args: ['--quiet'], transpile: true })
+  expect([project.worker, project.release, todosIn(out)]).toEqual(['src/jobs.ts', 'seed.js', []])
+})
+
+test.each([
+  ['release: npx prisma migrate deploy', {}, []],
+  ['release: prisma migrate deploy && node seed.js', { release: 'seed.js' }, []],
+  ['release: node backfill.js && prisma migrate deploy', {}, ['backfill.js']],
+  ['release: ./release.sh', {}, ['"release: ./release.sh" is left out']],
+  ['release: node cli.js seed', {}, ['without arguments']],
+  ['worker: node app.js --queue $QUEUE', {}, ['without arguments']],
+  ['worker: ROLE=worker npm start', {}, ['or variables']],
+  ['worker: npm run loop', {}, ['is left out']],
+  ['worker: node -r ./pre.js jobs.js', { worker: 'jobs.js' }, ['the worker without "-r ./pre.js"']],
+  ['worker: node jobs.js\nmailer: node mail.js', { worker: 'jobs.js' }, ['"mailer: node mail.js"']],
+])('init - for the Procfile line %j, writes %j and names the rest', async (line, fields, todos) => {
+  const scripts = { start: 'node app.js', loop: 'npm run loop' }
+  const { project, out } = await init({ scripts }, { ...PRISMA, Procfile: `web: npm start\n${line}` })
+  expect({ worker: project.worker, release: project.release }).toEqual(fields)
+  expect(todosIn(out)).toEqual(containing(todos))
+})
+
+test.each([undefined, 'node .', 'node bot'])(
+  'init - a worker with the start script %s is alone',
+  async (start) => {
+    const files = { Procfile: 'worker: node bot.js', 'bot.js': '', 'templates/a': '' }
+    const { project } = await init({ main: 'bot.js', scripts: { start } }, files)
+    expect(project).toEqual({
+      namespace: 'shop',
+      worker: 'bot.js',
+      include: ['templates'],
+      devPort: expect.any(Number),
+    })
+  },
+)
+
+test('init - keeps a server that the Procfile does not name', async () => {
+  const files = { Procfile: 'worker: node jobs.js' }
+  const { project, out } = await init({ scripts: { start: 'node app.js' } }, files)
+  expect([project.server, project.worker, todosIn(out)]).toEqual([
+    'app.js',
+    'jobs.js',
+    containing(['a guess']),
+  ])
+  expect((await init({ scripts: { start: 'ts-node app.ts' } }, files)).out).toContain('If it is a server')
+  expect((await init(using('nuxt'), files)).project).toMatchObject({ server: '.output', worker: 'jobs.js' })
+  expect((await init({}, { Procfile: 'web: ./run.sh', 'index.js': '' })).out).toContain('index.js is a guess')
+})
+
+test.each([
+  ['worker: node bot.js --all', 'Move them into its file'],
+  ['worker: python bot.py', '"worker: python bot.py" is left out'],
+])('init - stops if the only process is %j', async (Procfile, message) => {
+  await expect(init({}, { Procfile })).rejects.toThrow(message)
+})
+
+function angularWith(options) {
+  const build = { options: { ssr: { entry: 'src/server.ts' }, ...options } }
+  return { 'angular.json': JSON.stringify({ projects: { library: {}, store: { architect: { build } } } }) }
+}
+
+test.each([
+  [undefined, 'dist/store', 'server', 'dist/store/browser'],
+  ['out', 'out', 'server', 'out/browser'],
+  [{ base: 'out', browser: 'www', server: 'node' }, 'out', 'node', 'out/www'],
+])("init - finds Angular's server for the outputPath %j", async (outputPath, server, folder, files) => {
+  const { project, out } = await init({ scripts: { start: 'ng serve' } }, angularWith({ outputPath }))
+  expect(project).toMatchObject({ server, entry: `${folder}/server.mjs`, files })
+  expect(out).toContain('"security": { "allowedHosts": ["DOMAIN"] }')
+})
+
+test.each([{ ssr: undefined }, { outputMode: 'static' }])(
+  'init - Angular with %j has no server',
+  async (options) => {
+    await expect(init({}, angularWith(options))).rejects.toThrow('Angular with SSR')
+  },
+)
