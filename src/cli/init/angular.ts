@@ -24,6 +24,9 @@ const WORKSPACE = z.object({
 const HOSTS =
   'Angular responds with 400 to a host that it does not know. Before you build, set this in the build options of angular.json:\n' +
   '  "security": { "allowedHosts": ["DOMAIN"] }'
+const PROXY =
+  "Angular 21 renders nothing on the server unless it trusts the node's headers:\n" +
+  '  echo x-forwarded-for,x-forwarded-host,x-forwarded-port,x-forwarded-proto | debros deploy secret set NG_TRUST_PROXY_HEADERS'
 
 /** Undefined unless a project of `angular.json` builds a server. */
 export function findAngular(dir: string): Framework | undefined {
@@ -42,7 +45,7 @@ export function findAngular(dir: string): Framework | undefined {
       files: posix.join(base, browser),
     },
     needs: [],
-    advice: others.length > 0 ? [HOSTS, choice] : [HOSTS],
+    advice: [HOSTS, PROXY, ...(others.length > 0 ? [choice] : [])],
   }
 }
 

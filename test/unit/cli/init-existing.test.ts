@@ -240,6 +240,7 @@ test.each([
   const { project, out } = await init({ scripts: { start: 'ng serve' } }, angularWith({ outputPath }))
   expect(project).toMatchObject({ server, entry: `${folder}/server.mjs`, files })
   expect(out).toContain('"security": { "allowedHosts": ["DOMAIN"] }')
+  expect(out).toContain('secret set NG_TRUST_PROXY_HEADERS')
 })
 
 test.each([{ ssr: undefined }, { outputMode: 'static' }])(
