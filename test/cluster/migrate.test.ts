@@ -248,7 +248,7 @@ test('migrate - the rehearsal finds damage, and nothing else', { tags: 'ci' }, a
   ]
   for (const [first, second, ...checks] of cases) {
     const found = await migrate({ '2.sql': first, '3.sql': second }, '--dry-run')
-    const code = checks.some((check) => check !== 'lost-columns') ? 3 : 0
+    const code = checks.length > 0 ? 3 : 0
     expect.soft(found, `${first}; ${found.error}`).toMatchObject({ checks, code })
   }
   expect(await values('SELECT name FROM debros_migrations')).toEqual(['1'])
@@ -474,11 +474,12 @@ test.each([
   ["ALTER TABLE t RENAME mail TO address; UPDATE t SET address = 'x'; ALTER TABLE t DROP unused;", []],
 ])('migrate - checks the columns after %s', async (sql, checks) => {
   await migrate({ '1.sql': "CREATE TABLE t (id, mail, unused); INSERT INTO t VALUES (1, 'a@b', NULL);" })
-  expect(await migrate({ '2.sql': sql }, '--strict', '--dry-run')).toMatchObject({
-    code: 3 * checks.length,
-    checks,
-  })
-  expect(await migrate()).toMatchObject({ code: 0, applied: ['2'], checks })
+  for (const flags of [[], ['--strict']])
+    expect(await migrate({ '2.sql': sql }, '--dry-run', ...flags)).toMatchObject({
+      code: 3 * checks.length,
+      checks,
+    })
+  expect(await migrate({}, '--allow', 'lost-columns')).toMatchObject({ code: 0, applied: ['2'], checks })
 })
 
 test('migrate - stops at a rebuild that renumbers the rows of a search index', async () => {

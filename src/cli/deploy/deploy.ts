@@ -115,7 +115,7 @@ export async function migrate(
   io: Io,
 ): Promise<boolean> {
   const { namespace } = deployer.project
-  const strict = options.strict === true || deployer.project.strict === true
+  const strict = options.strict === true || deployer.project.strict !== false
   const report = new MigrationReport(io, false, namespace)
   const files = readMigrations(folder, report.warn)
   const key = await deployer.call('session', {})

@@ -4,13 +4,14 @@ import { DebrosError } from '../../base/index.ts'
 import type { CommandContext } from '../command-context.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
 import { EXIT_NO, EXIT_OK, EXIT_UNKNOWN, exitCodeOf } from '../exit-codes.ts'
+import { projectFolder } from '../project-folder.ts'
 import { visible } from '../terminal/display.ts'
 import { MIGRATION_CHECKS } from './findings.ts'
 import type { MigrateOptions } from './migrator.ts'
 import { MigrationReport } from './report.ts'
 
 const HELP = `
-Pending migrations are first rehearsed on a private draft of the real data. The command stops with exit code 3 if they lose rows, triggers or unique indexes, or break views, triggers, rules or foreign keys. Down sections never run. Several machines may run the command concurrently.
+Pending migrations are first rehearsed on a private draft of the real data. The command stops with exit code 3 if they lose rows, columns, triggers or unique indexes, or break views, triggers, rules or foreign keys. Down sections never run. Several machines may run the command concurrently.
 
 Examples:
   $ debros migrate migrations                         001_init.sql, 002_tags.sql, ...
@@ -37,7 +38,7 @@ export function withMigrationOptions(command: Command): Command {
       `continue despite these, comma-separated: ${MIGRATION_CHECKS.join(', ')}`,
       checkList,
     )
-    .option('--strict', 'also stop for what is otherwise a warning, such as a dropped column with values')
+    .option('--strict', 'override "strict": false in debros.json')
     .option('--baseline <name>', 'record the migrations up to and including this one without running them')
 }
 
@@ -46,18 +47,17 @@ async function migrate(
   folder: string,
 ): Promise<number> {
   // Imported lazily, to keep --help fast.
-  const [{ readMigrations }, { migrateDatabase }] = await Promise.all([
+  const [{ readMigrations }, { migrateDatabase }, { readProject }] = await Promise.all([
     import('./folder.ts'),
     import('./migrator.ts'),
+    import('../deploy/project.ts'),
   ])
   const report = new MigrationReport(io, json, client.config().namespace)
   try {
-    const isDone = await migrateDatabase(
-      client.services(),
-      readMigrations(folder, report.warn),
-      options,
-      report,
-    )
+    const root = projectFolder()
+    const strict = options.strict ?? (root === undefined || readProject(root).strict !== false)
+    const files = readMigrations(folder, report.warn)
+    const isDone = await migrateDatabase(client.services(), files, { ...options, strict }, report)
     report.end(!isDone ? 'stopped' : options.dryRun ? 'rehearsed' : 'done')
     return isDone ? EXIT_OK : EXIT_NO
   } catch (error) {

@@ -17,7 +17,7 @@ export const MIGRATION_CHECKS = [
   'unknown-history',
 ] as const
 
-/** Without `--strict`, these only warn, because pipelines from before they existed must keep working. */
+/** With `"strict": false` in debros.json, these only warn. */
 export const STRICT_CHECKS = ['lost-columns'] as const
 
 export interface MigrationFinding {

@@ -30,7 +30,7 @@ type Services = Pick<ReturnType<NetworkClient['services']>, 'batches' | 'databas
 export async function migrateDatabase(
   { batches, database }: Services,
   files: readonly MigrationFile[],
-  { timeout, allow = [], dryRun = false, strict = false, baseline }: MigrateOptions,
+  { timeout, allow = [], dryRun = false, strict = true, baseline }: MigrateOptions,
   observer: Omit<MigrationReport, 'end'>,
 ): Promise<boolean> {
   // Turn off strict quotes for dbmate files, because dbmate's SQLite accepts double-quoted strings.
