@@ -482,6 +482,76 @@ test.each([
   expect(await migrate({}, '--allow', 'lost-columns')).toMatchObject({ code: 0, applied: ['2'], checks })
 })
 
+const LONG = "'1234567890.123456789012345678'"
+
+test.each([
+  ['TEXT', 'DECIMAL', `${LONG}, '2.5', NULL`, `1 value, such as ${LONG}, which becomes 1234567890.12345`],
+  ['TEXT', 'INTEGER', "'007', '007', '7', 'x'", "2 values, such as '007', which becomes 7 "],
+  ['TEXT COLLATE NOCASE', 'REAL', "'1e2', 'a', 'A'", "1 value, such as '1e2', which becomes 100.0"],
+  ['INTEGER', 'REAL', '9007199254740993, 5', '1 value, such as 9007199254740993'],
+  ['', 'NUMERIC', "'1.10', x'00ff'", "1 value, such as '1.10', which becomes 1.1"],
+  ['INTEGER', 'REAL', '5, -5, NULL', undefined],
+  ['REAL', 'INTEGER', '5.0, 1.5', undefined],
+  ['TEXT', 'REAL', "'5', '5.0', '-0.25', '0.3333333333333333', '0.30000000000000004', '', 'x'", undefined],
+  ['NUMERIC', 'TEXT', "9007199254740993, 0.1 + 0.2, 1.0 / 3, 1e300, x'00ff'", undefined],
+])('migrate - compares the values when %s becomes %s: %s', async (from, to, list, loss) => {
+  await values(`CREATE TABLE t (id INTEGER PRIMARY KEY, v ${from})`)
+  await values(`INSERT INTO t (v) VALUES (${list.replaceAll(', ', '), (')})`)
+  const copy = (name) => rebuilding(`id INTEGER PRIMARY KEY, ${name} ${to}`, 'SELECT *')
+  const checks = loss === undefined ? [] : ['changed-values']
+  for (const sql of [
+    copy('v'),
+    copy('w'),
+    `ALTER TABLE t RENAME v TO w; ${copy('w')}`,
+    `ALTER TABLE t ALTER COLUMN v TO v ${to}`,
+    `ALTER TABLE t RENAME TO u; ALTER TABLE u ALTER COLUMN v TO v ${to}`,
+    `CREATE TEMP TABLE o AS SELECT * FROM t; DROP TABLE t; CREATE TABLE t (id, v ${to}); INSERT INTO t SELECT * FROM o`,
+    `ALTER TABLE t ADD w ${to}; UPDATE t SET w = v; ALTER TABLE t DROP v; ALTER TABLE t RENAME w TO v`,
+  ]) {
+    const found = await migrate({ '1.sql': sql, '2.sql': LOG }, '--dry-run')
+    expect.soft(found, `${sql}: ${found.error}`).toMatchObject({ code: 3 * checks.length, checks })
+    expect.soft(found.error, sql).toContain(loss ?? '')
+  }
+  expect(await migrate({}, '--allow', 'changed-values')).toMatchObject({ code: 0, applied: ['1', '2'] })
+})
+
+test.each([
+  [rebuilding('v INTEGER', 'SELECT CAST(v AS INTEGER)'), ['changed-values']],
+  [rebuilding('v REAL', "SELECT nullif(v, '1.5')"), ['changed-values']],
+  [rebuilding('v REAL', 'SELECT coalesce(v, 0)'), []],
+  [rebuilding('v BLOB', 'SELECT CAST(v AS BLOB)'), []],
+  [`DELETE FROM t WHERE v = '2'; ${rebuilding('v REAL', 'SELECT v')}`, ['lost-rows']],
+  [rebuilding('n INTEGER', 'SELECT v IS NULL'), ['lost-columns']],
+  ['ALTER TABLE t ADD n; ALTER TABLE t RENAME v TO w; ALTER TABLE t DROP w', ['lost-columns']],
+])('migrate - tells a conversion from other changes: %s', async (sql, checks) => {
+  await values("CREATE TABLE t (v TEXT); INSERT INTO t VALUES ('1.5'), ('2'), (NULL)")
+  expect(await migrate({ '1.sql': sql })).toMatchObject({ code: 3 * checks.length, checks })
+})
+
+test('migrate - ANY converts values once its table is no longer STRICT', async () => {
+  await values("CREATE TABLE t (v ANY) STRICT; INSERT INTO t VALUES ('007')")
+  expect(await migrate({ '1.sql': rebuilding('v ANY', 'SELECT v') })).toMatchObject({
+    checks: ['changed-values'],
+  })
+})
+
+test('migrate - rehearses a rebuild once, and saves no values, if no affinity changes', async () => {
+  await values("CREATE TABLE t (v TEXT, dropped TEXT); INSERT INTO t VALUES ('007', 'x')")
+  write({ '1.sql': rebuilding('v VARCHAR(9), n INTEGER', 'SELECT v, 1') })
+  const { batches, database } = client.services()
+  const sent: string[] = []
+  const run: BatchService['run'] = (batch) => {
+    sent.push(...batch.steps.map(({ sql }) => sql))
+    return batches.run(batch)
+  }
+  const observer = { warn() {}, found() {}, say() {}, progress() {} }
+  const services = { database, batches: { ...batches, run } }
+  const files = readMigrations(folder, () => {})
+  const options = { timeout: 30_000, dryRun: true, allow: ['lost-columns'] }
+  expect(await migrateDatabase(services, files, options, observer)).toBe(true)
+  expect(sent.filter((sql) => /INSERT INTO new_t|debros_values/.test(sql))).toHaveLength(1)
+})
+
 test('migrate - stops at a rebuild that renumbers the rows of a search index', async () => {
   await migrate({
     '1.sql': `CREATE TABLE t (id TEXT PRIMARY KEY, body); CREATE VIRTUAL TABLE words USING fts5(body);

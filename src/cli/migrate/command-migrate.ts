@@ -11,7 +11,7 @@ import type { MigrateOptions } from './migrator.ts'
 import { MigrationReport } from './report.ts'
 
 const HELP = `
-Pending migrations are first rehearsed on a private draft of the real data. The command stops with exit code 3 if they lose rows, columns, triggers or unique indexes, or break views, triggers, rules or foreign keys. Down sections never run. Several machines may run the command concurrently.
+Pending migrations are first rehearsed on a private draft of the real data. The command stops with exit code 3 if they lose rows, columns, triggers or unique indexes, convert values with a loss, or break views, triggers, rules or foreign keys. Down sections never run. Several machines may run the command concurrently.
 
 Examples:
   $ debros migrate migrations                         001_init.sql, 002_tags.sql, ...

@@ -2,6 +2,7 @@
 export const MIGRATION_CHECKS = [
   'lost-rows',
   'lost-columns',
+  'changed-values',
   'renumbered-rows',
   'lost-triggers',
   'lost-unique',

@@ -85,10 +85,10 @@ async function runFile(
   before: DatabaseSurvey,
   filled: readonly string[],
 ): Promise<Change & { readonly rehearsalMs: number; readonly tableDamage: readonly Damage[] }> {
-  const checkTables = await watchTables(connection, migration, filled)
   const steps = [...recordingSteps(migration, recorded), ...migration.statements].flatMap((step) =>
     headOf(step.sql, 1)[0] === 'ALTER' ? [CATALOG, step, CATALOG] : step,
   )
+  const checkTables = await watchTables(connection, migration, filled, () => connection.run(steps))
   const startedMs = performance.now()
   const results = await connection.run(steps)
   const rehearsalMs = Math.ceil(performance.now() - startedMs)

@@ -10,40 +10,51 @@ import {
   usersOfRowids,
   wordsOf,
 } from '../../sql/portable/index.ts'
-import { formatCount } from '../io.ts'
+import {
+  checkColumns,
+  columnsOf,
+  type StoredColumn,
+  type TableChange,
+  type TableFinding,
+} from './column-changes.ts'
 import type { MigrationConnection } from './connection.ts'
-import type { MigrationFinding } from './findings.ts'
+import { BEFORE_FILE } from './conversions.ts'
 import { tableChangeOf } from './rebuilds.ts'
 import type { Migration } from './script.ts'
 
-type Finding = Omit<MigrationFinding, 'migration'> & { readonly table: string }
-/** For each stored column, how many values it has, and their total length. */
-type Contents = ReadonlyMap<string, readonly [count: number, length: number]>
-
 /**
  * Call this before the file runs, with the tables that have real rows. The result makes the checks afterwards, given
- * each table's new name.
+ * each table's new name. They call `runFile` if they have had to undo the file.
  */
 export async function watchTables(
   connection: MigrationConnection,
   { statements }: Migration,
   filled: readonly string[],
-): Promise<(successors: ReadonlyMap<string, string | undefined>) => Promise<Finding[]>> {
+  runFile: () => Promise<unknown>,
+): Promise<(successors: ReadonlyMap<string, string | undefined>) => Promise<TableFinding[]>> {
   const changes = statements.map(({ sql }) => ({ ...tableChangeOf(sql), words: wordsOf(sql) }))
   const removals = changes.filter(
     ({ verb, to, words }) =>
-      verb === 'drop' || to !== undefined || (verb === 'alter' && words.some(({ word }) => word === 'drop')),
+      verb === 'drop' ||
+      to !== undefined ||
+      (verb === 'alter' && words.slice(1).some(({ word }) => word === 'drop' || word === 'alter')),
   )
   const tables = filled.filter((name) => removals.some(({ table }) => table === name))
-  const before = new Map<string, Contents>()
-  for (const table of tables) before.set(table, await contentsOf(connection, table))
+  const before = new Map<string, readonly StoredColumn[]>()
+  for (const table of tables) before.set(table, await columnsOf(connection, table))
   const rowids = tables.length > 0 ? await usedRowids(connection, tables) : new Map<string, string>()
   const implicit = () => connection.rows<{ name: string }>(IMPLICIT_ROWID_TABLES)
   const wereImplicit = rowids.size > 0 ? await implicit() : []
-  const renamed = changes.flatMap(({ verb, words }) => {
-    const [from, to] = words.filter(({ symbol }) => symbol !== ';').slice(-3)
-    return verb === 'alter' && to?.word === 'to' && from?.word !== 'rename' ? (from?.name ?? []) : []
+  const renames = changes.flatMap(({ verb, table, words }) => {
+    const [from, keyword, to] = words.filter(({ symbol }) => symbol !== ';').slice(-3)
+    const isRename = verb === 'alter' && keyword?.word === 'to' && from?.word !== 'rename'
+    return isRename && from && to ? { table, from: from.name, to: to.name } : []
   })
+  const copied = new Set(
+    changes
+      .filter(({ words }) => words.some(({ word }) => word === 'select' || word === 'set'))
+      .flatMap(({ words }) => words.map(({ name, symbol }) => name || symbol)),
+  )
   const numberings = new Map<string, Numbering>()
   for (const table of tables)
     if (rowids.has(table) && (await hasRowids(connection, table)))
@@ -57,21 +68,17 @@ export async function watchTables(
     )
     return words[0]?.word === 'insert' && selected.some(({ name }) => /^_?rowid_?$/.test(name))
   })
+  if (tables.length > 0) await connection.rows(BEFORE_FILE)
 
   return async (successors) => {
-    const findings: Finding[] = []
+    const findings: TableFinding[] = []
+    const changed: TableChange[] = []
     for (const [old, columns] of before) {
       const table = successors.get(old)
       if (table === undefined) continue // that is `lost-rows`
-      const after = await contentsOf(connection, table)
-      // A rebuild may rename a column, which shows only in its values.
-      const added = [...after].flatMap(([name, values]) => (columns.has(name) ? [] : values.join()))
-      for (const [name, values] of columns) {
-        if (values[0] === 0 || after.has(name) || renamed.includes(name) || added.includes(values.join()))
-          continue
-        const message = `${table} loses the column ${name} with its ${formatCount(values[0], 'value')}`
-        findings.push({ check: 'lost-columns', table, message })
-      }
+      const after = await columnsOf(connection, table)
+      const own = renames.filter((rename) => rename.table === old || rename.table === table)
+      changed.push({ old, table, before: columns, after, renames: own, copied })
       const isRebuilt = changes.some(
         (one) => one.table === old && (one.verb === 'drop' || (one.to && table === old)),
       )
@@ -88,6 +95,8 @@ export async function watchTables(
         'Add rowid to both column lists of the INSERT that copies them. If the index is of another table, or the file rebuilds it, use --allow renumbered-rows'
       findings.push({ check: 'renumbered-rows', table, message })
     }
+    findings.unshift(...(await checkColumns(connection, changed, runFile)))
+    if (tables.length > 0) await connection.rows(`RELEASE ${BEFORE_FILE}`)
     return findings
   }
 }
@@ -144,26 +153,6 @@ async function digestOf(
     `SELECT total(_rowid_) || ${sample('ASC')} || ${sample('DESC')} AS digest FROM ${name}`,
   )
   return String(row?.digest)
-}
-
-async function contentsOf(connection: MigrationConnection, table: string): Promise<Contents> {
-  const columns = await connection.rows<{ name: string }>(
-    `SELECT lower(c.name) AS name FROM sqlite_schema t, pragma_table_info(t.name) c
-      WHERE lower(t.name) = ${quoteString(table)} AND t.type = 'table' AND t.rootpage > 0`,
-  )
-  if (columns.length === 0) return new Map()
-  // One scan. `octet_length` does not read a large value.
-  const parts = columns.map(({ name }, at) => {
-    const column = quoteIdentifier(name)
-    return `count(${column}) || ' ' || total(octet_length(${column})) AS c${at}`
-  })
-  const [row = {}] = await connection.rows(`SELECT ${parts.join()} FROM ${quoteIdentifier(table)}`)
-  return new Map(
-    columns.map(({ name }, at) => {
-      const [count = 0, length = 0] = String(row[`c${at}`]).split(' ').map(Number)
-      return [name, [count, length]]
-    }),
-  )
 }
 
 async function usedRowids(
