@@ -11,6 +11,7 @@ import { migrateDatabase } from '../../src/cli/migrate/migrator.ts'
 import type { NetworkClient } from '../../src/client/index.ts'
 import { BEGIN_REHEARSAL, NEW_SESSION, RULE_CHECK } from '../../src/sql/portable/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
+import { installDrizzleKit } from '../unit/cli/fake-drizzle-kit.ts'
 import { debrosWith } from '../unit/cli/fake-io.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
 
@@ -300,7 +301,6 @@ test.each<[string, Files, string]>([
       'meta/_journal.json': '{"entries": [{"tag": "0000_a", "when": 5}, {"tag": "0001_b", "when": 6}]}',
       '0000_a.sql': LOG,
       '0001_b.sql': `SELECT 1--> statement-breakpoint\n${ADD}/*${ADD}--> statement-breakpoint\n${ADD}*/`,
-      '0002_abandoned.sql': ADD,
     },
     `__drizzle_migrations AS SELECT ${SUM} hash, 5 created_at`,
   ],
@@ -672,3 +672,75 @@ test('migrate - records the folders of Drizzle 1 by name', async () => {
     Date.UTC(2026, 0, 2),
   ])
 })
+
+const JOURNAL = {
+  'drizzle/meta/_journal.json': '{"entries": [{"tag": "a", "when": 5}, {"tag": "b", "when": 6}]}',
+  'drizzle/a.sql': LOG,
+  'drizzle/b.sql': ADD,
+}
+
+/** Makes `folder` the migrations of a project, and returns a function that sets its Drizzle configuration. */
+function drizzleProject(files: Files) {
+  write({ ...files, 'package.json': '{"type": "module"}' })
+  const project = folder
+  installDrizzleKit(project)
+  folder = join(project, 'drizzle')
+  return (text) => writeFileSync(join(project, 'drizzle.config.js'), text)
+}
+
+const CUSTOM = "const table = ['My', 'log'].join(' '); export default { migrations: { table } }"
+
+test("migrate - records in the table of Drizzle's configuration, also what it had applied without", async () => {
+  const configure = drizzleProject(JOURNAL)
+  expect(await migrate()).toMatchObject({ applied: ['a', 'b'] })
+  configure(CUSTOM)
+  expect(await migrate()).toMatchObject({ code: 0, applied: [] })
+  expect(await values('SELECT created_at FROM "My log"')).toEqual([5, 6])
+  const journal = JOURNAL['drizzle/meta/_journal.json'].replace(']', ', {"tag": "c", "when": 7}]')
+  expect(await migrate({ 'meta/_journal.json': journal, 'c.sql': ADD })).toMatchObject({ applied: ['c'] })
+  for (const table of ['"My log"', '__drizzle_migrations'])
+    expect(await values(`SELECT created_at FROM ${table}`)).toEqual([5, 6, 7])
+})
+
+test('migrate - continues the history in a custom table of Drizzle', async () => {
+  drizzleProject(JOURNAL)(CUSTOM)
+  await values(`${LOG} CREATE TABLE "My log" AS SELECT ${SUM} hash, 5 created_at`)
+  expect(await migrate()).toMatchObject({ code: 0, checks: [], applied: ['b'] })
+})
+
+test.each([
+  ["throw new Error('no URL'); export default { dialect: 'turso', migrations: { table: 't' } }", 2],
+  ["throw new Error('no URL'); export default { dialect: 'turso', ...shared }", 2],
+  ["throw new Error('no URL'); export default { dialect: 'turso', out: './migrations', }", 0],
+  ["export default { out: './other', migrations: { table: 't' } }", 0],
+])('migrate - does not guess the table of %s', async (config, code) => {
+  drizzleProject(JOURNAL)(config)
+  expect(await migrate()).toMatchObject({ code, error: code === 0 ? '' : expect.stringContaining('no URL') })
+  expect(await values("SELECT name FROM sqlite_schema WHERE name = 't'")).toEqual([])
+})
+
+test('migrate - records the hand-written folders of Drizzle 1, in its order', async () => {
+  await migrate({
+    '20260101120000_a/migration.sql': LOG,
+    '20260101120000_a/snapshot.json': '{}',
+    '20260102_b/migration.sql': ADD,
+    '20260103000000_c/migration.sql': ADD,
+  })
+  const names = ['20260101120000_a', '20260102_b', '20260103000000_c']
+  expect(await values('SELECT name FROM __drizzle_migrations')).toEqual(names)
+  await values('DELETE FROM __drizzle_migrations WHERE id > 1')
+  expect(await migrate()).toMatchObject({ code: 0, applied: [] })
+  expect(await values('SELECT name FROM __drizzle_migrations')).toEqual(names)
+})
+
+test.each(['c.sql', 'c/migration.sql'])(
+  "migrate - stops at %s, which Drizzle's journal lacks",
+  async (name) => {
+    drizzleProject(JOURNAL)
+    expect(await migrate({ [name]: ADD })).toMatchObject({
+      code: 2,
+      applied: [],
+      error: expect.stringContaining('generate --custom'),
+    })
+  },
+)

@@ -9,6 +9,7 @@ import {
   type Switched,
 } from '../../deploy/format/index.ts'
 import { type Io, processStreams } from '../io.ts'
+import { drizzleTablesOf } from '../migrate/drizzle-config.ts'
 import { readMigrations } from '../migrate/folder.ts'
 import { type MigrateOptions, migrateDatabase } from '../migrate/migrator.ts'
 import { MigrationReport } from '../migrate/report.ts'
@@ -16,15 +17,12 @@ import { visible } from '../terminal/display.ts'
 import { describeProgress, formatBytes } from '../terminal/progress.ts'
 import { nativeWarnings } from './code/native-modules.ts'
 import type { DeployClient, DeployTarget } from './deploy-client.ts'
+import { checkOwnMigrator } from './own-migrator.ts'
 import { type AppPackage, codeOf, packageOf } from './package.ts'
 import { describePage, pageWarnings } from './page-report.ts'
 
 const UPLOAD_CONCURRENCY = 8
 const HASHES_PER_CALL = 10_000
-const MIGRATOR = /drizzle-orm[/\\]libsql[/\\]migrator\.c?js$/
-const OWN_MIGRATOR =
-  'Warning: the app calls Drizzle\'s migrate(). That is safe with its default table. With a custom "migrationsTable", ' +
-  'each migration would run twice, so name the folder in "include" instead of "migrations".'
 
 /**
  * Deploys the project, and prints progress to `io`. Returns undefined if the dry run of the migrations stopped the
@@ -48,11 +46,7 @@ export async function deployProject(
   const { manifest, chunks, notes, nativeModules } = await packageOf(project, code)
   const platforms = nativeModules.length > 0 ? (await client.call('platforms', {})).platforms : []
   for (const note of [...notes, ...nativeWarnings(nativeModules, platforms)]) io.error(note)
-  if (
-    project.migrations !== undefined &&
-    [...(code.server?.files.keys() ?? [])].some((path) => MIGRATOR.test(path))
-  )
-    io.error(OWN_MIGRATOR)
+  if (project.migrations !== undefined) await checkOwnMigrator(project.migrations, code)
   if (code.server !== undefined) await warnOfHiddenRoutes(project.routes ?? [], io)
   const due = await missingOf(client, chunks)
   await upload(client, groupChunks(due), io)
@@ -118,6 +112,7 @@ export async function migrate(
   const strict = options.strict === true || deployer.project.strict !== false
   const report = new MigrationReport(io, false, namespace)
   const files = readMigrations(folder, report.warn)
+  const settings = { ...options, strict, drizzleTables: await drizzleTablesOf(folder, files) }
   const key = await deployer.call('session', {})
   await using client = newClient({
     appName: namespace,
@@ -126,7 +121,7 @@ export async function migrate(
     timeoutMs: options.timeout,
   })
   try {
-    const isDone = await migrateDatabase(client.services(), files, { ...options, strict }, report)
+    const isDone = await migrateDatabase(client.services(), files, settings, report)
     report.end(isDone ? 'done' : 'stopped')
     return isDone
   } finally {

@@ -3,8 +3,10 @@ import { existsSync } from 'node:fs'
 import { join, relative, resolve } from 'node:path'
 import { type AppSchema, type AppTool, importFailed, readAppSchema } from '../../import/postgres/index.ts'
 import type { DatabaseBuilder } from '../../sql/index.ts'
+import { foldCase } from '../../sql/portable/index.ts'
 import { ancestorsOf } from '../deploy/code/workspace.ts'
 import { readProject } from '../deploy/project.ts'
+import { drizzleTablesOf } from '../migrate/drizzle-config.ts'
 import { drizzleSteps } from '../migrate/drizzle-table.ts'
 import { readMigrations } from '../migrate/folder.ts'
 import { recordingSteps } from '../migrate/history.ts'
@@ -83,12 +85,18 @@ export async function buildAppSchema(
   const { builder, warn } = building
   const files = readMigrations(folder, warn).filter(({ undoes }) => undoes === undefined)
   const strictQuotes = !files.some(({ isDbmate }) => isDbmate)
+  const tables = await drizzleTablesOf(folder, files)
   for (const [recorded, file] of files.entries()) {
-    const recording = recordingSteps({ ...file, records: drizzleSteps(file, []) }, recorded)
+    const records = tables.flatMap((name) => drizzleSteps(file, { name, columns: [] }))
+    const recording = recordingSteps({ ...file, records }, recorded)
     builder.migrate([...recording, ...keepingViews(parseMigration(file, warn).statements)], strictQuotes)
   }
-  if (tool === 'drizzle' && home !== undefined)
-    return readAppSchema(builder, tool, await readDrizzleModes({ ...building, project: home }))
+  if (tool === 'drizzle' && home !== undefined) {
+    const schema = readAppSchema(builder, tool, await readDrizzleModes({ ...building, project: home }))
+    // The source's table of that name lists PostgreSQL's migrations, and must not be loaded into this one.
+    const own = [...schema.tables].filter(([name]) => !tables.map(foldCase).includes(name))
+    return { ...schema, tables: new Map(own) }
+  }
   const mapsEnums =
     tool === 'prisma' && /^enum [^}]*[^@]@map\(/m.test(textOf(join(folder, '..'), '{,*/}*.prisma'))
   return readAppSchema(builder, tool, () => ({ mapsEnums }))

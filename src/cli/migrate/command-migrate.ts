@@ -47,9 +47,10 @@ async function migrate(
   folder: string,
 ): Promise<number> {
   // Imported lazily, to keep --help fast.
-  const [{ readMigrations }, { migrateDatabase }, { readProject }] = await Promise.all([
+  const [{ readMigrations }, { migrateDatabase }, { drizzleTablesOf }, { readProject }] = await Promise.all([
     import('./folder.ts'),
     import('./migrator.ts'),
+    import('./drizzle-config.ts'),
     import('../deploy/project.ts'),
   ])
   const report = new MigrationReport(io, json, client.config().namespace)
@@ -57,7 +58,8 @@ async function migrate(
     const root = projectFolder()
     const strict = options.strict ?? (root === undefined || readProject(root).strict !== false)
     const files = readMigrations(folder, report.warn)
-    const isDone = await migrateDatabase(client.services(), files, { ...options, strict }, report)
+    const settings = { ...options, strict, drizzleTables: await drizzleTablesOf(folder, files) }
+    const isDone = await migrateDatabase(client.services(), files, settings, report)
     report.end(!isDone ? 'stopped' : options.dryRun ? 'rehearsed' : 'done')
     return isDone ? EXIT_OK : EXIT_NO
   } catch (error) {

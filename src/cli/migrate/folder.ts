@@ -19,7 +19,7 @@ export interface MigrationFile {
   readonly when: number | undefined
   readonly isDbmate: boolean
   readonly isPrisma?: boolean
-  /** Whether drizzle-kit 1 has generated it, as a folder with a snapshot. */
+  /** Whether Drizzle 1 would run it. That needs no snapshot, only a folder with a `migration.sql`. */
   readonly isDrizzleFolder?: boolean
   /** The forward migration that this file seems to undo. */
   readonly undoes?: string | undefined
@@ -44,20 +44,32 @@ export function readMigrations(folder: string, warn: (message: string) => void):
   const isPrisma = entries.includes('migration_lock.toml')
   const files = found
     .filter(({ name }) => !isDbmate || NUMBERED.test(name))
-    .map((file) => ({ ...file, isPrisma }))
+    .map((file) => ({ ...file, isPrisma, isDrizzleFolder: !isPrisma && file.isDrizzleFolder === true }))
   // Sort numerically, unless the folder belongs to a tool with its own order. For example, Prisma and dbmate sort
   // bytewise, which puts 20260101120000_a before 20260102_b.
-  if (!hasJournal && !isDbmate && !isPrisma)
+  if (!hasJournal && entries.some((entry) => existsSync(join(folder, entry, 'snapshot.json'))))
+    files.sort((a, b) => a.name.localeCompare(b.name, 'en'))
+  else if (!hasJournal && !isDbmate && !isPrisma)
     files.sort((a, b) => sortKeyOf(a).localeCompare(sortKeyOf(b), 'en', { numeric: true }))
-  for (const path of entries.filter((entry) => SQL.test(entry)).map((entry) => join(folder, entry))) {
-    if (files.some((file) => file.path === path)) continue
-    warn(`${path} is ignored, because it ${hasJournal ? `is not in ${journal}` : 'has no version number'}`)
+  for (const entry of entries) {
+    const path = SQL.test(entry) ? join(folder, entry) : join(folder, entry, 'migration.sql')
+    if (!existsSync(path) || files.some((file) => file.path === path)) continue
+    if (hasJournal)
+      throw invalidMigration(
+        `${path} is not in ${journal}, so it would never run. Put its SQL into the file that ` +
+          '"npx drizzle-kit generate --custom" creates, or move it out of the folder',
+      )
+    warn(`${path} is ignored, because it has no version number`)
   }
   if (files.length === 0)
     throw invalidMigration(`${folder} has no migrations, such as 001_init.sql or 001_init/migration.sql`)
   for (const [name, { length }] of Map.groupBy(files, (file) => file.name))
     if (length > 1) throw invalidMigration(`${folder} has ${length} migrations named ${name}`)
   return hasJournal ? files : files.map((file) => ({ ...file, undoes: forwardOf(file.name, files) }))
+}
+
+export function isDrizzleFile({ when, isDrizzleFolder }: MigrationFile): boolean {
+  return when !== undefined || isDrizzleFolder === true
 }
 
 /** Flyway reads an underscore in a version as a dot, and runs the repeatable files last. */
@@ -99,8 +111,7 @@ function fileAt(folder: string, entry: string): MigrationFile | [] {
   const nested = join(path, 'migration.sql')
   const isExpected = NUMBERED.test(entry) && reading(path, () => statSync(path)).isDirectory()
   if (!isExpected && !existsSync(nested)) return []
-  const isDrizzleFolder = /^\d{14}_/.test(entry) && existsSync(join(path, 'snapshot.json'))
-  return { ...readFile(entry, nested), isDrizzleFolder }
+  return { ...readFile(entry, nested), isDrizzleFolder: true }
 }
 
 function readFile(name: string, path: string, when?: number): MigrationFile {

@@ -1,9 +1,9 @@
 /** Finds out which migrations have been applied, from `debros_migrations` and the history tables of other tools. */
 import type { RowValues } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
-import { quoteIdentifier, quoteString } from '../../sql/portable/index.ts'
+import { foldCase, quoteIdentifier, quoteString } from '../../sql/portable/index.ts'
 import type { MigrationConnection, MigrationStep } from './connection.ts'
-import { DRIZZLE_TABLE } from './drizzle-table.ts'
+import { DRIZZLE_TABLE, type DrizzleTable } from './drizzle-table.ts'
 import type { MigrationFinding } from './findings.ts'
 import type { MigrationFile } from './folder.ts'
 
@@ -24,14 +24,7 @@ interface Applied {
 
 const READERS: Readonly<Record<string, (row: RowValues, files: Files) => Applied | Applied[]>> = {
   [TABLE]: ({ name, checksum }) => ({ name: String(name), checksum: String(checksum) }),
-  __drizzle_migrations({ name, hash, created_at }) {
-    const when = Number(created_at)
-    // In Drizzle's layout without a journal, a migration's folder name begins with `created_at` as YYYYMMDDhhmmss.
-    const stamp = (new Date(when).toJSON() ?? '').replaceAll(/\D/g, '').slice(0, 14)
-    const matches = (file: MigrationFile) =>
-      !name && (file.when === when || file.name.startsWith(`${stamp}_`))
-    return { name: String(name ?? stamp), ...(hash ? { checksum: String(hash) } : {}), matches }
-  },
+  [DRIZZLE_TABLE]: readDrizzleRow,
   _prisma_migrations({ migration_name: name, checksum, finished_at, rolled_back_at }) {
     if (rolled_back_at !== null) return []
     if (finished_at !== null) return { name: String(name), checksum: String(checksum) }
@@ -49,6 +42,14 @@ const READERS: Readonly<Record<string, (row: RowValues, files: Files) => Applied
   },
 }
 
+function readDrizzleRow({ name, hash, created_at }: RowValues): Applied {
+  const when = Number(created_at)
+  // In Drizzle's layout without a journal, a migration's folder name begins with `created_at` as YYYYMMDDhhmmss.
+  const stamp = (new Date(when).toJSON() ?? '').replaceAll(/\D/g, '').slice(0, 14)
+  const matches = (file: MigrationFile) => !name && (file.when === when || file.name.startsWith(`${stamp}_`))
+  return { name: String(name ?? stamp), ...(hash ? { checksum: String(hash) } : {}), matches }
+}
+
 function halfApplied(name: unknown, advice: string): DebrosError {
   return new DebrosError('SQL_FAILED', `${name} may be partly applied: complete or undo it, and ${advice}`)
 }
@@ -59,36 +60,41 @@ interface MigrationHistory {
   /** The number of rows in `debros_migrations`. */
   readonly recorded: number
   readonly hasTables: boolean
-  /** The applied files that Drizzle's table lacks, and that table's columns. */
-  readonly drizzle: { readonly lacks: Files; readonly columns: readonly string[] }
+  /** Drizzle's tables, each with the applied files that it lacks. */
+  readonly drizzle: readonly (DrizzleTable & { readonly lacks: Files })[]
 }
 
 export async function readMigrationHistory(
   connection: MigrationConnection,
   files: Files,
+  drizzleTables: readonly string[],
   warn?: (message: string) => void,
 ): Promise<MigrationHistory> {
   const tables = await connection.rows("SELECT name FROM sqlite_schema WHERE type = 'table'")
   const done = new Set<MigrationFile>()
   const findings: MigrationFinding[] = []
-  const inDrizzle = new Set<MigrationFile>()
+  const inDrizzle = new Map(drizzleTables.map((table) => [foldCase(table), new Set<MigrationFile>()]))
+  const readers = { ...READERS }
+  for (const table of inDrizzle.keys()) readers[table] = readDrizzleRow
   let hasMissing = false
   let recorded = 0
-  for (const [table, read] of Object.entries(READERS)) {
-    if (!tables.some(({ name }) => name === table)) continue
-    const rows = (await connection.rows(`SELECT * FROM ${table}`)).flatMap((row) => read(row, files))
+  for (const [table, read] of Object.entries(readers)) {
+    if (!tables.some(({ name }) => foldCase(String(name)) === table)) continue
+    const rows = (await connection.rows(`SELECT * FROM ${quoteIdentifier(table)}`)).flatMap((row) =>
+      read(row, files),
+    )
     if (table === TABLE) recorded = rows.length
     for (const [{ name, checksum, matches }, file] of paired(rows, files)) {
       if (file === undefined) {
         // Drizzle's table repeats ours, and has a second row for a file that was generated again.
         const isRepeated = hasMissing || files.some(({ checksums }) => checksums.includes(checksum ?? ''))
-        if (table === DRIZZLE_TABLE && isRepeated) continue
+        if (inDrizzle.has(table) && isRepeated) continue
         hasMissing ||= table === TABLE
         findings.push({ check: 'missing', migration: name, message: `it is in ${table}, but has no file` })
         continue
       }
       // Drizzle itself goes by time or name, and not by content.
-      if (table === DRIZZLE_TABLE && (file.name === name || matches?.(file))) inDrizzle.add(file)
+      if (file.name === name || matches?.(file)) inDrizzle.get(table)?.add(file)
       // If several history tables record the file, use only the first record. `debros_migrations` comes first, and has
       // the updated checksum if the user accepted an edit to the file.
       if (done.has(file)) continue
@@ -103,7 +109,7 @@ export async function readMigrationHistory(
     }
   }
   for (const table of done.size === 0 ? tables.map(({ name }) => String(name)) : []) {
-    if (!HISTORY_TABLE.test(table) || table in READERS) continue
+    if (!HISTORY_TABLE.test(table) || foldCase(table) in readers) continue
     if ((await connection.rows(`SELECT 1 FROM ${quoteIdentifier(table)} LIMIT 1`)).length === 0) continue
     const message = `the table ${table} suggests that another tool has applied it; pass the last applied migration to --baseline`
     findings.push({ check: 'unknown-history', migration: files[0]?.name ?? '', message })
@@ -118,17 +124,13 @@ export async function readMigrationHistory(
     const message = `it comes before ${files[last]?.name}, which is already applied`
     findings.push({ check: 'out-of-order', migration: name, message })
   }
-  const columns = await connection.rows(`SELECT name FROM pragma_table_info('${DRIZZLE_TABLE}')`)
-  return {
-    pending,
-    drizzle: {
-      lacks: files.filter((file) => done.has(file) && !inDrizzle.has(file)),
-      columns: columns.map(({ name }) => String(name)),
-    },
-    findings,
-    recorded,
-    hasTables: tables.length > 0,
+  const drizzle: MigrationHistory['drizzle'][number][] = []
+  for (const name of drizzleTables) {
+    const columns = await connection.rows(`SELECT name FROM pragma_table_info(${quoteString(name)})`)
+    const lacks = files.filter((file) => done.has(file) && !inDrizzle.get(foldCase(name))?.has(file))
+    drizzle.push({ name, columns: columns.map((column) => String(column.name)), lacks })
   }
+  return { pending, drizzle, findings, recorded, hasTables: tables.length > 0 }
 }
 
 /** Matches history rows to files by name, and then by checksum, because tools such as `drizzle-kit up` rename files. */

@@ -16,6 +16,8 @@ export interface MigrateOptions {
   readonly strict?: boolean
   readonly dryRun?: boolean
   readonly baseline?: string
+  /** The tables in which Drizzle may look for applied migrations. */
+  readonly drizzleTables?: readonly string[]
 }
 
 /**
@@ -30,7 +32,7 @@ type Services = Pick<ReturnType<NetworkClient['services']>, 'batches' | 'databas
 export async function migrateDatabase(
   { batches, database }: Services,
   files: readonly MigrationFile[],
-  { timeout, allow = [], dryRun = false, strict = true, baseline }: MigrateOptions,
+  { timeout, allow = [], dryRun, strict = true, baseline, drizzleTables = [DRIZZLE_TABLE] }: MigrateOptions,
   observer: Omit<MigrationReport, 'end'>,
 ): Promise<boolean> {
   // Turn off strict quotes for dbmate files, because dbmate's SQLite accepts double-quoted strings.
@@ -50,7 +52,7 @@ export async function migrateDatabase(
       observer.warn(message)
     }
     if (dryRun) return true
-    if (backfill.length > 0) await connection.commit(backfill, DRIZZLE_TABLE, timeout)
+    if (backfill.length > 0) await connection.commit(backfill, drizzleTables.join(), timeout)
     let isCurrent = true
     for (const [at, migration] of migrations.entries()) isCurrent &&= await apply(migration, recorded + at)
     if (!isCurrent || next !== undefined) continue
@@ -73,7 +75,7 @@ export async function migrateDatabase(
       recorded,
       hasTables,
       drizzle,
-    } = await readMigrationHistory(connection, files, observer.warn)
+    } = await readMigrationHistory(connection, files, drizzleTables, observer.warn)
     if (last >= 0 && !hasTables)
       throw invalidMigration('--baseline: the database is empty; omit the option, or check --namespace')
     const findings = all.filter(
@@ -86,13 +88,13 @@ export async function migrateDatabase(
     const edited = files.filter(({ name }) =>
       findings.some(({ check, migration }) => check === 'changed' && migration === name),
     )
-    const backfill = drizzle.lacks.flatMap((file) => drizzleSteps(file, drizzle.columns))
+    const backfill = drizzle.flatMap((table) => table.lacks.flatMap((file) => drizzleSteps(file, table)))
     if (pending.length === 0) return { migrations: [], recorded, edited, backfill }
     const parsed = pending.map((file) => {
       const { statements } = baselined.has(file.name)
         ? { statements: [] }
         : parseMigration(file, observer.warn)
-      return { ...file, statements, records: drizzleSteps(file, drizzle.columns) }
+      return { ...file, statements, records: drizzle.flatMap((table) => drizzleSteps(file, table)) }
     })
     const { migrations, findings: damage } = await rehearse(connection, parsed, recorded)
     for (const { name, rehearsalMs: ms } of migrations)
@@ -119,7 +121,7 @@ export async function migrateDatabase(
       await connection.commit([...recordingSteps(migration, recorded), ...statements], path, timeoutMs)
     } catch (error) {
       if (!(error instanceof DebrosError)) throw error
-      const history = await readMigrationHistory(connection, files).catch(() => undefined)
+      const history = await readMigrationHistory(connection, files, drizzleTables).catch(() => undefined)
       const isApplied =
         history?.pending.every((file) => file.name !== name) &&
         history.findings.every((finding) => finding.migration !== name)
