@@ -69,3 +69,20 @@ test("deploy - a staging app deploys beside the project's own", OPTIONS, async (
   expect(await debros(`deploy list ${target}`, 'staging')).toMatch(/^exit 0.*live/s)
   expect([await visit(), await visit(staging)]).toEqual(['bundle', 'chunk'])
 })
+
+test('deploy - stops before a dropped column, and before a second migrator', OPTIONS, async () => {
+  const { write, configure, debros } = await startProject()
+  write('migrations/0002_b.sql', "ALTER TABLE a ADD b; INSERT INTO a VALUES (1, 'b');")
+  expect(await debros('deploy')).toContain('Version 1 is live')
+  write('migrations/0003_drop.sql', 'ALTER TABLE a DROP b;')
+  expect(await debros('deploy')).toMatch(/^exit 3.*--allow lost-columns/s)
+  configure({ strict: false })
+  expect(await debros('deploy --strict')).toMatch(/^exit 3/)
+  expect(await debros('deploy')).toMatch(/^exit 0.*Applied 0003_drop.*warning.*lost-columns/s)
+
+  write('migrations/0004_own/migration.sql', 'UPDATE a SET id = id * 100;')
+  write('server.js', "export default { migrationsTable: 'mine', fetch: () => new Response('') }")
+  const stopped = await debros('deploy')
+  expect(stopped).toMatch(/^exit 1.*server.js sets Drizzle's migrationsTable to mine/s)
+  expect(stopped).not.toContain('0004_own')
+})

@@ -3,7 +3,7 @@ import { hash } from 'node:crypto'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { Readable } from 'node:stream'
-import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest'
 import { type BatchService, toStatement } from '../../src/api/index.ts'
 import { DebrosError } from '../../src/base/index.ts'
 import { readMigrations } from '../../src/cli/migrate/folder.ts'
@@ -480,6 +480,17 @@ test.each([
       checks,
     })
   expect(await migrate({}, '--allow', 'lost-columns')).toMatchObject({ code: 0, applied: ['2'], checks })
+})
+
+test('migrate - "strict": false in debros.json lets a column go, but no rounded value', async () => {
+  await values("CREATE TABLE t (v TEXT, mail); INSERT INTO t VALUES ('007', 'a@b')")
+  write({ 'debros.json': JSON.stringify({ namespace, strict: false }), '1.sql': 'ALTER TABLE t DROP mail' })
+  const before = process.cwd()
+  process.chdir(folder)
+  onTestFinished(() => process.chdir(before))
+  expect(await migrate({}, '--strict')).toMatchObject({ code: 3 })
+  expect(await migrate()).toMatchObject({ code: 0, checks: ['lost-columns'] })
+  expect(await migrate({ '2.sql': rebuilding('v INTEGER', 'SELECT v') })).toMatchObject({ code: 3 })
 })
 
 const LONG = "'1234567890.123456789012345678'"
