@@ -12,6 +12,7 @@ import { type Io, processStreams } from '../io.ts'
 import { drizzleTablesOf } from '../migrate/drizzle-config.ts'
 import { readMigrations } from '../migrate/folder.ts'
 import { type MigrateOptions, migrateDatabase } from '../migrate/migrator.ts'
+import { rejectPrisma8Project } from '../migrate/orms.ts'
 import { MigrationReport } from '../migrate/report.ts'
 import { visible } from '../terminal/display.ts'
 import { describeProgress, formatBytes } from '../terminal/progress.ts'
@@ -46,6 +47,7 @@ export async function deployProject(
   const { manifest, chunks, notes, nativeModules } = await packageOf(project, code)
   const platforms = nativeModules.length > 0 ? (await client.call('platforms', {})).platforms : []
   for (const note of [...notes, ...nativeWarnings(nativeModules, platforms)]) io.error(note)
+  rejectPrisma8Project('.')
   if (project.migrations !== undefined) await checkOwnMigrator(project.migrations, code)
   if (code.server !== undefined) await warnOfHiddenRoutes(project.routes ?? [], io)
   const due = await missingOf(client, chunks)
@@ -111,6 +113,7 @@ export async function migrate(
   const { namespace } = deployer.project
   const strict = options.strict === true || deployer.project.strict !== false
   const report = new MigrationReport(io, false, namespace)
+  rejectPrisma8Project('.')
   const files = readMigrations(folder, report.warn)
   const settings = { ...options, strict, drizzleTables: await drizzleTablesOf(folder, files) }
   const key = await deployer.call('session', {})

@@ -7,7 +7,7 @@ import { localDriversIn } from '../deploy/code/local-drivers.ts'
 import { ancestorsOf, isMonorepo } from '../deploy/code/workspace.ts'
 import { PROJECT_FILE, type ProjectFile } from '../deploy/project.ts'
 import { shadowedRoutesAdvice } from '../deploy/shadowed-routes.ts'
-import { findOrm } from '../migrate/orms.ts'
+import { findOrm, prismaAdvice } from '../migrate/orms.ts'
 import { readGivenText, textOf } from '../option-values.ts'
 import { FRAMEWORKS, type Layout, PLAIN_SERVER } from './frameworks.ts'
 import { devPortOf, namespaceOf } from './project-files.ts'
@@ -162,18 +162,22 @@ function fixedPortIn(code: string): number | undefined {
 
 function findMigrations(dir: string): { migrations?: string; advice: string[] } {
   const orm = findOrm(dir)
+  const version = orm?.name === 'drizzle' ? [] : prismaAdvice(dir)
   if (orm?.isSqlite === false)
     return {
-      advice: ['Move the schema to SQLite, or keep your database: debros deploy secret set DATABASE_URL'],
+      advice: [
+        'Move the schema to SQLite, or keep your database: debros deploy secret set DATABASE_URL',
+        ...version,
+      ],
     }
   if (orm !== undefined) {
     const advice = existsSync(join(dir, orm.folder)) ? [] : [`Create the first migration: ${orm.generate}`]
-    return { migrations: orm.folder, advice }
+    return { migrations: orm.folder, advice: [...version, ...advice] }
   }
   // Only advice: plain files may be for another database, or the app may apply them itself.
   const plain = SQL_FOLDERS.find((folder) => globSync(`${folder}/*.sql`, { cwd: dir }).length > 0)
   const setting = `To apply ${plain}/*.sql when deploying, add "migrations": "${plain}" to ${PROJECT_FILE}`
-  return { advice: plain === undefined ? [] : [setting] }
+  return { advice: plain === undefined ? version : [...version, setting] }
 }
 
 function invalid(message: string): DebrosError {

@@ -4,6 +4,7 @@ import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { z } from 'zod'
 import { DebrosError, decodeText, errorMessage } from '../../base/index.ts'
+import { rejectPrisma8Migrations, rejectPrisma8Project } from './orms.ts'
 
 export interface MigrationFile {
   /** The file name without `.sql`, or the name of the migration's folder. */
@@ -37,11 +38,14 @@ export function readMigrations(folder: string, warn: (message: string) => void):
   const entries = reading(folder, () => readdirSync(folder))
     .filter((entry) => !IGNORED.test(entry))
     .sort()
+  rejectPrisma8Migrations(folder)
   const journal = join(folder, 'meta', '_journal.json')
   const hasJournal = existsSync(journal)
   const found = hasJournal ? listedIn(journal, folder) : entries.flatMap((entry) => fileAt(folder, entry))
   const isDbmate = found.some((file) => file.isDbmate)
   const isPrisma = entries.includes('migration_lock.toml')
+  // After an upgrade, the new migrations are in another folder.
+  if (isPrisma) rejectPrisma8Project('.')
   const files = found
     .filter(({ name }) => !isDbmate || NUMBERED.test(name))
     .map((file) => ({ ...file, isPrisma, isDrizzleFolder: !isPrisma && file.isDrizzleFolder === true }))

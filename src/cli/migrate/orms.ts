@@ -1,5 +1,7 @@
 /** Finds a project's ORM and its migrations, from the text of its configuration. */
-import { posix } from 'node:path'
+import { globSync } from 'node:fs'
+import { join, posix } from 'node:path'
+import { DebrosError } from '../../base/index.ts'
 import { textOf } from '../option-values.ts'
 
 const ORMS = [
@@ -14,12 +16,17 @@ const ORMS = [
   {
     name: 'prisma',
     files: '{prisma.config.*,prisma/**/*.prisma}',
-    sqlite: /provider\W+sqlite/,
+    sqlite: /provider\W+sqlite|@prisma\/orm-sqlite/,
     folder: /\bmigrations:\s*\{[^}]*\bpath:\s*['"`]([^'"`]+)/,
     usualFolder: 'prisma/migrations',
     generate: 'npx prisma migrate dev',
   },
 ] as const
+
+/** Prisma 8 opens SQLite only as a local file, through `node:sqlite`, and has no driver for libSQL. */
+const NEEDS_PRISMA_7 =
+  "For debros's database, use Prisma 7. Prisma 8 cannot connect to it, and its migrations are not SQL: " +
+  'npm install prisma@7 @prisma/client@7 @prisma/adapter-libsql@7 (see docs/libsql.md)'
 
 interface FoundOrm {
   readonly name: (typeof ORMS)[number]['name']
@@ -42,4 +49,30 @@ export function findOrm(dir: string): FoundOrm | undefined {
     }
   }
   return undefined
+}
+
+/** What to tell a project whose schema or command is Prisma 8's. */
+export function prismaAdvice(dir: string): string[] {
+  const installed = /"version":\s*"(\d+)/.exec(textOf(dir, 'node_modules/prisma/package.json'))
+  const declared = /"prisma":\s*"[\^~]?(\d+)/.exec(textOf(dir, 'package.json'))
+  const [, major] = installed ?? declared ?? []
+  return Number(major) >= 8 || prisma8TargetOf(dir) !== undefined ? [NEEDS_PRISMA_7] : []
+}
+
+/** The database in Prisma 8's configuration, which imports a package for it. */
+function prisma8TargetOf(dir: string): string | undefined {
+  return /@prisma\/orm-(\w+)\/config/.exec(textOf(dir, 'prisma.config.*'))?.[1]
+}
+
+/** A project that keeps its PostgreSQL or MongoDB applies its own migrations, and may use any version. */
+export function rejectPrisma8Project(dir: string): void {
+  if (prisma8TargetOf(dir) === 'sqlite')
+    throw new DebrosError('CONFIG_INVALID', `the project is set up for Prisma 8. ${NEEDS_PRISMA_7}`)
+}
+
+/** Prisma 8 compiles each `migration.ts` to an `ops.json`, both usually in `app/NAME`. */
+export function rejectPrisma8Migrations(folder: string): void {
+  const [found] = globSync(['{*,*/*}/ops.json', 'app/*/migration.ts'], { cwd: folder })
+  if (found !== undefined)
+    throw new DebrosError('CONFIG_INVALID', `${join(folder, found)} is Prisma 8's. ${NEEDS_PRISMA_7}`)
 }
