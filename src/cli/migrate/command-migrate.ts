@@ -1,9 +1,10 @@
 /** `debros migrate`: applies a folder of SQL migrations. */
 import { type Command, InvalidArgumentError } from 'commander'
-import { DebrosError } from '../../base/index.ts'
+import { DebrosError, parseWrittenJson } from '../../base/index.ts'
 import type { CommandContext } from '../command-context.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
 import { EXIT_NO, EXIT_OK, EXIT_UNKNOWN, exitCodeOf } from '../exit-codes.ts'
+import { textOf } from '../option-values.ts'
 import { projectFolder } from '../project-folder.ts'
 import { visible } from '../terminal/display.ts'
 import { MIGRATION_CHECKS } from './findings.ts'
@@ -47,16 +48,14 @@ async function migrate(
   folder: string,
 ): Promise<number> {
   // Imported lazily, to keep --help fast.
-  const [{ readMigrations }, { migrateDatabase }, { drizzleTablesOf }, { readProject }] = await Promise.all([
+  const [{ readMigrations }, { migrateDatabase }, { drizzleTablesOf }] = await Promise.all([
     import('./folder.ts'),
     import('./migrator.ts'),
     import('./drizzle-config.ts'),
-    import('../deploy/project.ts'),
   ])
   const report = new MigrationReport(io, json, client.config().namespace)
   try {
-    const root = projectFolder()
-    const strict = options.strict ?? (root === undefined || readProject(root).strict !== false)
+    const strict = options.strict ?? isProjectStrict()
     const files = readMigrations(folder, report.warn)
     const settings = { ...options, strict, drizzleTables: await drizzleTablesOf(folder, files) }
     const isDone = await migrateDatabase(client.services(), files, settings, report)
@@ -69,6 +68,15 @@ async function migrate(
     const isUnknown = error.outcome !== 'not-applied'
     report.end(isUnknown ? 'unknown' : 'failed', error.message)
     return isUnknown ? EXIT_UNKNOWN : exitCodeOf(error)
+  }
+}
+
+function isProjectStrict(): boolean {
+  const root = projectFolder()
+  try {
+    return root === undefined || Object(parseWrittenJson(textOf(root, 'debros.json'))).strict !== false
+  } catch {
+    return true // with --namespace, the command does not need a readable debros.json
   }
 }
 

@@ -2,10 +2,9 @@
 import { execFile } from 'node:child_process'
 import { existsSync, globSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { errorMessage } from '../../base/index.ts'
-import { ancestorsOf } from '../deploy/code/workspace.ts'
 import { textOf } from '../option-values.ts'
 import { projectFolder } from '../project-folder.ts'
 import { DRIZZLE_TABLE } from './drizzle-table.ts'
@@ -100,4 +99,8 @@ export async function evaluate<Value>(
   if (!existsSync(`${name}.json`))
     throw invalidMigration(`drizzle-kit has failed:\n${`${stdout ?? ''}${stderr}`.trim()}`)
   return JSON.parse(readFileSync(`${name}.json`, 'utf8')) as Value // the caller has written the expression
+}
+
+function ancestorsOf(path: string): string[] {
+  return dirname(path) === path ? [path] : [path, ...ancestorsOf(dirname(path))]
 }
