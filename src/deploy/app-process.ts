@@ -205,17 +205,15 @@ export class AppProcess {
     return this.connections.request({ method: 'GET', path: pathname + search, headers, signal })
   }
 
-  /** Rejects, with the code's last output, if the URL gets a 5xx status or no response. */
-  async checkHealth(url: string): Promise<void> {
+  /** Resolves with the URL's status. Rejects, with the code's last output, on a 5xx or no response. */
+  async checkHealth(url: string): Promise<number> {
     const signal = AbortSignal.timeout(HEALTH_MS)
-    const problem = await this.get(url, signal).then(
-      ({ statusCode, body }) => {
-        body.on('error', () => {}).resume() // an endless stream ends with the timeout
-        return statusCode >= 500 && `status ${statusCode}`
-      },
-      (error) => `no response (${errorMessage(error)})`,
-    )
-    if (!problem) return
+    const status = await this.get(url, signal).then(({ statusCode, body }) => {
+      body.on('error', () => {}).resume() // an endless stream ends with the timeout
+      return statusCode
+    }, errorMessage)
+    if (typeof status === 'number' && status < 500) return status
+    const problem = typeof status === 'number' ? `status ${status}` : `no response (${status})`
     throw deployFailed(
       withAdvice(
         `the health check ("health" in debros.json), GET ${url}, got ${problem}${await this.lastOutput()}`,

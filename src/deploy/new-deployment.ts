@@ -118,7 +118,9 @@ async function lookAtPage(
   if (release === undefined) throw deployFailed('another change of the app came first; retry')
   const page = await checkPage(app, release)
   report({ page })
-  const isRejected = needsHome && page.status === 400
+  // A prerendered home page hides that the server rejects all requests, so its own answer counts too.
+  const isRejected =
+    needsHome && (page.status === 400 || (release.manifest.health === '/' && release.healthStatus === 400))
   if (!isRejected && (!isStrict || page.missing.length === 0)) return
   const output = await (await release.process())?.lastOutput()
   app.dropPrepared()

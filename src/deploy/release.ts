@@ -36,6 +36,8 @@ export class AppRelease {
   readonly ended: Promise<void>
   /** The kinds of requests that its processes have sent on their database sockets. */
   readonly socketUses = new Set<string>()
+  /** The status with which its health check has passed on this node, if it had one. */
+  healthStatus: number | undefined
   readonly #lifetime = new AbortController()
   /** The current process, and any replaced ones that are finishing their work. */
   readonly #started = new Set<AppProcess>()
@@ -132,7 +134,7 @@ export class AppRelease {
   /** Rejects if a new deployment does not work: its health path fails, or its scheduler does not load. */
   async check(origin: string): Promise<void> {
     const { health, scheduler } = this.manifest
-    if (health !== undefined) await (await this.process())?.checkHealth(origin + health)
+    if (health !== undefined) this.healthStatus = await (await this.process())?.checkHealth(origin + health)
     if (scheduler !== undefined) await (await this.spawnScheduler?.(this.#lifetime.signal))?.kill()
   }
 

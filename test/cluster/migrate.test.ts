@@ -3,7 +3,7 @@ import { hash } from 'node:crypto'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { Readable } from 'node:stream'
-import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest'
 import { type BatchService, toStatement } from '../../src/api/index.ts'
 import { DebrosError } from '../../src/base/index.ts'
 import { readMigrations } from '../../src/cli/migrate/folder.ts'
@@ -11,6 +11,7 @@ import { migrateDatabase } from '../../src/cli/migrate/migrator.ts'
 import type { NetworkClient } from '../../src/client/index.ts'
 import { BEGIN_REHEARSAL, NEW_SESSION, RULE_CHECK } from '../../src/sql/portable/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
+import { installDrizzleKit } from '../unit/cli/fake-drizzle-kit.ts'
 import { debrosWith } from '../unit/cli/fake-io.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
 
@@ -248,7 +249,7 @@ test('migrate - the rehearsal finds damage, and nothing else', { tags: 'ci' }, a
   ]
   for (const [first, second, ...checks] of cases) {
     const found = await migrate({ '2.sql': first, '3.sql': second }, '--dry-run')
-    const code = checks.some((check) => check !== 'lost-columns') ? 3 : 0
+    const code = checks.length > 0 ? 3 : 0
     expect.soft(found, `${first}; ${found.error}`).toMatchObject({ checks, code })
   }
   expect(await values('SELECT name FROM debros_migrations')).toEqual(['1'])
@@ -300,7 +301,6 @@ test.each<[string, Files, string]>([
       'meta/_journal.json': '{"entries": [{"tag": "0000_a", "when": 5}, {"tag": "0001_b", "when": 6}]}',
       '0000_a.sql': LOG,
       '0001_b.sql': `SELECT 1--> statement-breakpoint\n${ADD}/*${ADD}--> statement-breakpoint\n${ADD}*/`,
-      '0002_abandoned.sql': ADD,
     },
     `__drizzle_migrations AS SELECT ${SUM} hash, 5 created_at`,
   ],
@@ -474,11 +474,93 @@ test.each([
   ["ALTER TABLE t RENAME mail TO address; UPDATE t SET address = 'x'; ALTER TABLE t DROP unused;", []],
 ])('migrate - checks the columns after %s', async (sql, checks) => {
   await migrate({ '1.sql': "CREATE TABLE t (id, mail, unused); INSERT INTO t VALUES (1, 'a@b', NULL);" })
-  expect(await migrate({ '2.sql': sql }, '--strict', '--dry-run')).toMatchObject({
-    code: 3 * checks.length,
-    checks,
+  for (const flags of [[], ['--strict']])
+    expect(await migrate({ '2.sql': sql }, '--dry-run', ...flags)).toMatchObject({
+      code: 3 * checks.length,
+      checks,
+    })
+  expect(await migrate({}, '--allow', 'lost-columns')).toMatchObject({ code: 0, applied: ['2'], checks })
+})
+
+test('migrate - "strict": false in debros.json lets a column go, but no rounded value', async () => {
+  await values("CREATE TABLE t (v TEXT, mail); INSERT INTO t VALUES ('007', 'a@b')")
+  write({ 'debros.json': JSON.stringify({ namespace, strict: false }), '1.sql': 'ALTER TABLE t DROP mail' })
+  const before = process.cwd()
+  process.chdir(folder)
+  onTestFinished(() => process.chdir(before))
+  expect(await migrate({}, '--strict')).toMatchObject({ code: 3 })
+  expect(await migrate()).toMatchObject({ code: 0, checks: ['lost-columns'] })
+  expect(await migrate({ '2.sql': rebuilding('v INTEGER', 'SELECT v') })).toMatchObject({ code: 3 })
+})
+
+const LONG = "'1234567890.123456789012345678'"
+
+test.each([
+  ['TEXT', 'DECIMAL', `${LONG}, '2.5', NULL`, `1 value, such as ${LONG}, which becomes 1234567890.12345`],
+  ['TEXT', 'INTEGER', "'007', '007', '7', 'x'", "2 values, such as '007', which becomes 7 "],
+  ['TEXT COLLATE NOCASE', 'REAL', "'1e2', 'a', 'A'", "1 value, such as '1e2', which becomes 100.0"],
+  ['INTEGER', 'REAL', '9007199254740993, 5', '1 value, such as 9007199254740993'],
+  ['', 'NUMERIC', "'1.10', x'00ff'", "1 value, such as '1.10', which becomes 1.1"],
+  ['INTEGER', 'REAL', '5, -5, NULL', undefined],
+  ['REAL', 'INTEGER', '5.0, 1.5', undefined],
+  ['TEXT', 'REAL', "'5', '5.0', '-0.25', '0.3333333333333333', '0.30000000000000004', '', 'x'", undefined],
+  ['NUMERIC', 'TEXT', "9007199254740993, 0.1 + 0.2, 1.0 / 3, 1e300, x'00ff'", undefined],
+])('migrate - compares the values when %s becomes %s: %s', async (from, to, list, loss) => {
+  await values(`CREATE TABLE t (id INTEGER PRIMARY KEY, v ${from})`)
+  await values(`INSERT INTO t (v) VALUES (${list.replaceAll(', ', '), (')})`)
+  const copy = (name) => rebuilding(`id INTEGER PRIMARY KEY, ${name} ${to}`, 'SELECT *')
+  const checks = loss === undefined ? [] : ['changed-values']
+  for (const sql of [
+    copy('v'),
+    copy('w'),
+    `ALTER TABLE t RENAME v TO w; ${copy('w')}`,
+    `ALTER TABLE t ALTER COLUMN v TO v ${to}`,
+    `ALTER TABLE t RENAME TO u; ALTER TABLE u ALTER COLUMN v TO v ${to}`,
+    `CREATE TEMP TABLE o AS SELECT * FROM t; DROP TABLE t; CREATE TABLE t (id, v ${to}); INSERT INTO t SELECT * FROM o`,
+    `ALTER TABLE t ADD w ${to}; UPDATE t SET w = v; ALTER TABLE t DROP v; ALTER TABLE t RENAME w TO v`,
+  ]) {
+    const found = await migrate({ '1.sql': sql, '2.sql': LOG }, '--dry-run')
+    expect.soft(found, `${sql}: ${found.error}`).toMatchObject({ code: 3 * checks.length, checks })
+    expect.soft(found.error, sql).toContain(loss ?? '')
+  }
+  expect(await migrate({}, '--allow', 'changed-values')).toMatchObject({ code: 0, applied: ['1', '2'] })
+})
+
+test.each([
+  [rebuilding('v INTEGER', 'SELECT CAST(v AS INTEGER)'), ['changed-values']],
+  [rebuilding('v REAL', "SELECT nullif(v, '1.5')"), ['changed-values']],
+  [rebuilding('v REAL', 'SELECT coalesce(v, 0)'), []],
+  [rebuilding('v BLOB', 'SELECT CAST(v AS BLOB)'), []],
+  [`DELETE FROM t WHERE v = '2'; ${rebuilding('v REAL', 'SELECT v')}`, ['lost-rows']],
+  [rebuilding('n INTEGER', 'SELECT v IS NULL'), ['lost-columns']],
+  ['ALTER TABLE t ADD n; ALTER TABLE t RENAME v TO w; ALTER TABLE t DROP w', ['lost-columns']],
+])('migrate - tells a conversion from other changes: %s', async (sql, checks) => {
+  await values("CREATE TABLE t (v TEXT); INSERT INTO t VALUES ('1.5'), ('2'), (NULL)")
+  expect(await migrate({ '1.sql': sql })).toMatchObject({ code: 3 * checks.length, checks })
+})
+
+test('migrate - ANY converts values once its table is no longer STRICT', async () => {
+  await values("CREATE TABLE t (v ANY) STRICT; INSERT INTO t VALUES ('007')")
+  expect(await migrate({ '1.sql': rebuilding('v ANY', 'SELECT v') })).toMatchObject({
+    checks: ['changed-values'],
   })
-  expect(await migrate()).toMatchObject({ code: 0, applied: ['2'], checks })
+})
+
+test('migrate - rehearses a rebuild once, and saves no values, if no affinity changes', async () => {
+  await values("CREATE TABLE t (v TEXT, dropped TEXT); INSERT INTO t VALUES ('007', 'x')")
+  write({ '1.sql': rebuilding('v VARCHAR(9), n INTEGER', 'SELECT v, 1') })
+  const { batches, database } = client.services()
+  const sent: string[] = []
+  const run: BatchService['run'] = (batch) => {
+    sent.push(...batch.steps.map(({ sql }) => sql))
+    return batches.run(batch)
+  }
+  const observer = { warn() {}, found() {}, say() {}, progress() {} }
+  const services = { database, batches: { ...batches, run } }
+  const files = readMigrations(folder, () => {})
+  const options = { timeout: 30_000, dryRun: true, allow: ['lost-columns'] }
+  expect(await migrateDatabase(services, files, options, observer)).toBe(true)
+  expect(sent.filter((sql) => /INSERT INTO new_t|debros_values/.test(sql))).toHaveLength(1)
 })
 
 test('migrate - stops at a rebuild that renumbers the rows of a search index', async () => {
@@ -601,3 +683,75 @@ test('migrate - records the folders of Drizzle 1 by name', async () => {
     Date.UTC(2026, 0, 2),
   ])
 })
+
+const JOURNAL = {
+  'drizzle/meta/_journal.json': '{"entries": [{"tag": "a", "when": 5}, {"tag": "b", "when": 6}]}',
+  'drizzle/a.sql': LOG,
+  'drizzle/b.sql': ADD,
+}
+
+/** Makes `folder` the migrations of a project, and returns a function that sets its Drizzle configuration. */
+function drizzleProject(files: Files) {
+  write({ ...files, 'package.json': '{"type": "module"}' })
+  const project = folder
+  installDrizzleKit(project)
+  folder = join(project, 'drizzle')
+  return (text) => writeFileSync(join(project, 'drizzle.config.js'), text)
+}
+
+const CUSTOM = "const table = ['My', 'log'].join(' '); export default { migrations: { table } }"
+
+test("migrate - records in the table of Drizzle's configuration, also what it had applied without", async () => {
+  const configure = drizzleProject(JOURNAL)
+  expect(await migrate()).toMatchObject({ applied: ['a', 'b'] })
+  configure(CUSTOM)
+  expect(await migrate()).toMatchObject({ code: 0, applied: [] })
+  expect(await values('SELECT created_at FROM "My log"')).toEqual([5, 6])
+  const journal = JOURNAL['drizzle/meta/_journal.json'].replace(']', ', {"tag": "c", "when": 7}]')
+  expect(await migrate({ 'meta/_journal.json': journal, 'c.sql': ADD })).toMatchObject({ applied: ['c'] })
+  for (const table of ['"My log"', '__drizzle_migrations'])
+    expect(await values(`SELECT created_at FROM ${table}`)).toEqual([5, 6, 7])
+})
+
+test('migrate - continues the history in a custom table of Drizzle', async () => {
+  drizzleProject(JOURNAL)(CUSTOM)
+  await values(`${LOG} CREATE TABLE "My log" AS SELECT ${SUM} hash, 5 created_at`)
+  expect(await migrate()).toMatchObject({ code: 0, checks: [], applied: ['b'] })
+})
+
+test.each([
+  ["throw new Error('no URL'); export default { dialect: 'turso', migrations: { table: 't' } }", 2],
+  ["throw new Error('no URL'); export default { dialect: 'turso', ...shared }", 2],
+  ["throw new Error('no URL'); export default { dialect: 'turso', out: './migrations', }", 0],
+  ["export default { out: './other', migrations: { table: 't' } }", 0],
+])('migrate - does not guess the table of %s', async (config, code) => {
+  drizzleProject(JOURNAL)(config)
+  expect(await migrate()).toMatchObject({ code, error: code === 0 ? '' : expect.stringContaining('no URL') })
+  expect(await values("SELECT name FROM sqlite_schema WHERE name = 't'")).toEqual([])
+})
+
+test('migrate - records the hand-written folders of Drizzle 1, in its order', async () => {
+  await migrate({
+    '20260101120000_a/migration.sql': LOG,
+    '20260101120000_a/snapshot.json': '{}',
+    '20260102_b/migration.sql': ADD,
+    '20260103000000_c/migration.sql': ADD,
+  })
+  const names = ['20260101120000_a', '20260102_b', '20260103000000_c']
+  expect(await values('SELECT name FROM __drizzle_migrations')).toEqual(names)
+  await values('DELETE FROM __drizzle_migrations WHERE id > 1')
+  expect(await migrate()).toMatchObject({ code: 0, applied: [] })
+  expect(await values('SELECT name FROM __drizzle_migrations')).toEqual(names)
+})
+
+test.each(['c.sql', 'c/migration.sql'])(
+  "migrate - stops at %s, which Drizzle's journal lacks",
+  async (name) => {
+    drizzleProject(JOURNAL)
+    expect(await migrate({ [name]: ADD })).toMatchObject({
+      code: 2,
+      applied: [],
+      error: expect.stringContaining('generate --custom'),
+    })
+  },
+)

@@ -179,5 +179,8 @@ test('read-only code - a write fails at once, and is explained', WITH_PEBBLE, as
   expect(await debros('logs')).toMatch(/debros: The code's folder is read-only/)
 
   expect(await deploy('process.env.HOME_STATUS = 400')).toMatch(/^exit 1.*has status 400.*"health"/s)
+  expect(await deploy('process.env.HOME_STATUS = 400', { files: 'public' })).toMatch(
+    /^exit 1.*has status 400/s,
+  )
   expect(await deploy('process.env.HOME_STATUS = 400', { health: '/' })).toContain('exit 0')
 })

@@ -146,6 +146,13 @@ for (const name of ['sveltekit', 'express', 'next', 'nuxt', 'astro', 'react-rout
     expect(await deployed).toMatch(/^exit 0.*Version 2 is live/s)
     await useApp(page, 2, 'second')
 
+    if (name === 'next') {
+      const cached = await cluster.nodes[1].visit('/cached')
+      await soon(() => cluster.nodes[1].visit('/cached')).not.toBe(cached)
+    }
+    // Each framework can write its caches.
+    expect(await cluster.debros('logs')).not.toMatch(/read-only|allow-fs-write/)
+
     // The first node is the leader, and has the browser's connections.
     await cluster.nodes[0].kill()
     await useApp(page, 2, 'third')

@@ -11,13 +11,16 @@ import {
 } from '../../deploy/format/index.ts'
 import { suggestedCommand } from '../connect/suggested-command.ts'
 import { type Io, processStreams } from '../io.ts'
+import { drizzleTablesOf } from '../migrate/drizzle-config.ts'
 import { readMigrations } from '../migrate/folder.ts'
 import { type MigrateOptions, migrateDatabase } from '../migrate/migrator.ts'
+import { rejectPrisma8Project } from '../migrate/orms.ts'
 import { MigrationReport } from '../migrate/report.ts'
 import { visible } from '../terminal/display.ts'
 import { describeProgress, formatBytes } from '../terminal/progress.ts'
 import { nativeWarnings } from './code/native-modules.ts'
 import type { DeployClient, DeployTarget } from './deploy-client.ts'
+import { checkOwnMigrator } from './own-migrator.ts'
 import { type AppPackage, codeOf, packageOf } from './package.ts'
 import { describePage, pageWarnings } from './page-report.ts'
 
@@ -25,10 +28,6 @@ const UPLOAD_CONCURRENCY = 8
 const HASHES_PER_CALL = 10_000
 /** The old worker may take 30 seconds to end. The new one must then last for `stable` polls. */
 const WORKER_POLLS = { ms: 1_000, stable: 6, max: 120 }
-const MIGRATOR = /drizzle-orm[/\\]libsql[/\\]migrator\.c?js$/
-const OWN_MIGRATOR =
-  'Warning: the app calls Drizzle\'s migrate(). That is safe with its default table. With a custom "migrationsTable", ' +
-  'each migration would run twice, so name the folder in "include" instead of "migrations".'
 
 /**
  * Deploys the project, and prints progress to `io`. Returns undefined if the dry run of the migrations stopped the
@@ -57,11 +56,8 @@ export async function deployProject(
   const { manifest, chunks, notes, nativeModules } = await packageOf(project, code, isReadOnly)
   const platforms = nativeModules.length > 0 ? (await client.call('platforms', {})).platforms : []
   for (const note of [...notes, ...nativeWarnings(nativeModules, platforms)]) io.error(note)
-  if (
-    project.migrations !== undefined &&
-    [...(code.server?.files.keys() ?? [])].some((path) => MIGRATOR.test(path))
-  )
-    io.error(OWN_MIGRATOR)
+  rejectPrisma8Project('.')
+  if (project.migrations !== undefined) await checkOwnMigrator(project.migrations, code)
   if (code.server !== undefined) await warnOfHiddenRoutes(project.routes ?? [], io)
   await uploadMissing(client, chunks, io)
   if (project.migrations !== undefined && !(await migrate(client, project.migrations, options, io)))
@@ -153,9 +149,11 @@ export async function migrate(
   io: Io,
 ): Promise<boolean> {
   const { namespace } = deployer.project
-  const strict = options.strict === true || deployer.project.strict === true
+  const strict = options.strict === true || deployer.project.strict !== false
   const report = new MigrationReport(io, false, namespace)
+  rejectPrisma8Project('.')
   const files = readMigrations(folder, report.warn)
+  const settings = { ...options, strict, drizzleTables: await drizzleTablesOf(folder, files) }
   const key = await deployer.call('session', {})
   await using client = newClient({
     appName: namespace,
@@ -164,7 +162,7 @@ export async function migrate(
     timeoutMs: options.timeout,
   })
   try {
-    const isDone = await migrateDatabase(client.services(), files, { ...options, strict }, report)
+    const isDone = await migrateDatabase(client.services(), files, settings, report)
     report.end(isDone ? 'done' : 'stopped')
     return isDone
   } finally {

@@ -1,16 +1,18 @@
 /** `debros migrate`: applies a folder of SQL migrations. */
 import { type Command, InvalidArgumentError } from 'commander'
-import { DebrosError } from '../../base/index.ts'
+import { DebrosError, parseWrittenJson } from '../../base/index.ts'
 import type { CommandContext } from '../command-context.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
 import { EXIT_NO, EXIT_OK, EXIT_UNKNOWN, exitCodeOf } from '../exit-codes.ts'
+import { textOf } from '../option-values.ts'
+import { projectFolder } from '../project-folder.ts'
 import { visible } from '../terminal/display.ts'
 import { MIGRATION_CHECKS } from './findings.ts'
 import type { MigrateOptions } from './migrator.ts'
 import { MigrationReport } from './report.ts'
 
 const HELP = `
-Pending migrations are first rehearsed on a private draft of the real data. The command stops with exit code 3 if they lose rows, triggers or unique indexes, or break views, triggers, rules or foreign keys. Down sections never run. Several machines may run the command concurrently.
+Pending migrations are first rehearsed on a private draft of the real data. The command stops with exit code 3 if they lose rows, columns, triggers or unique indexes, convert values with a loss, or break views, triggers, rules or foreign keys. Down sections never run. Several machines may run the command concurrently.
 
 Examples:
   $ debros migrate migrations                         001_init.sql, 002_tags.sql, ...
@@ -37,7 +39,7 @@ export function withMigrationOptions(command: Command): Command {
       `continue despite these, comma-separated: ${MIGRATION_CHECKS.join(', ')}`,
       checkList,
     )
-    .option('--strict', 'also stop for what is otherwise a warning, such as a dropped column with values')
+    .option('--strict', 'override "strict": false in debros.json')
     .option('--baseline <name>', 'record the migrations up to and including this one without running them')
 }
 
@@ -46,18 +48,17 @@ async function migrate(
   folder: string,
 ): Promise<number> {
   // Imported lazily, to keep --help fast.
-  const [{ readMigrations }, { migrateDatabase }] = await Promise.all([
+  const [{ readMigrations }, { migrateDatabase }, { drizzleTablesOf }] = await Promise.all([
     import('./folder.ts'),
     import('./migrator.ts'),
+    import('./drizzle-config.ts'),
   ])
   const report = new MigrationReport(io, json, client.config().namespace)
   try {
-    const isDone = await migrateDatabase(
-      client.services(),
-      readMigrations(folder, report.warn),
-      options,
-      report,
-    )
+    const strict = options.strict ?? isProjectStrict()
+    const files = readMigrations(folder, report.warn)
+    const settings = { ...options, strict, drizzleTables: await drizzleTablesOf(folder, files) }
+    const isDone = await migrateDatabase(client.services(), files, settings, report)
     report.end(!isDone ? 'stopped' : options.dryRun ? 'rehearsed' : 'done')
     return isDone ? EXIT_OK : EXIT_NO
   } catch (error) {
@@ -67,6 +68,15 @@ async function migrate(
     const isUnknown = error.outcome !== 'not-applied'
     report.end(isUnknown ? 'unknown' : 'failed', error.message)
     return isUnknown ? EXIT_UNKNOWN : exitCodeOf(error)
+  }
+}
+
+function isProjectStrict(): boolean {
+  const root = projectFolder()
+  try {
+    return root === undefined || Object(parseWrittenJson(textOf(root, 'debros.json'))).strict !== false
+  } catch {
+    return true // with --namespace, the command does not need a readable debros.json
   }
 }
 

@@ -2,6 +2,7 @@
 export const MIGRATION_CHECKS = [
   'lost-rows',
   'lost-columns',
+  'changed-values',
   'renumbered-rows',
   'lost-triggers',
   'lost-unique',
@@ -17,7 +18,7 @@ export const MIGRATION_CHECKS = [
   'unknown-history',
 ] as const
 
-/** Without `--strict`, these only warn, because pipelines from before they existed must keep working. */
+/** With `"strict": false` in debros.json, these only warn. */
 export const STRICT_CHECKS = ['lost-columns'] as const
 
 export interface MigrationFinding {

@@ -19,6 +19,8 @@ const SERVER_VARIABLES = {
   HOST: '127.0.0.1',
   HOSTNAME: 'localhost', // with an IP address, Next.js takes its own rewrites for external ones
   PROTOCOL_HEADER: 'x-forwarded-proto', // SvelteKit assumes HTTPS otherwise
+  // Angular 21 otherwise answers with an empty page, which renders only in the browser.
+  NG_TRUST_PROXY_HEADERS: 'x-forwarded-for,x-forwarded-host,x-forwarded-port,x-forwarded-proto',
 }
 
 /**
