@@ -13,6 +13,8 @@ const ERRORS_MAX = 1_000
 /** For loggers that write errors to standard output. 50 and 60 are pino's levels. */
 const ERROR = /^debros: |Error\b|\bERROR\b|\bFATAL\b|"level": ?(?:[56]0|"error"|"fatal")/
 const LINE_CHARS_MAX = 2_000
+const WHOLE_LINE_CHARS_MAX = 2 * 1024 * 1024
+const SOME_LINES = /^(?:[^\n]*\n){300}/
 const PAGE_CHARS = 128 * 1024
 /** Throttles an app's output, so that it cannot slow down the Raft thread. */
 const CHARS_PER_MS = 1_000
@@ -108,15 +110,27 @@ function valuesInJson(text: string): string[] {
   return values
 }
 
-/** Removes colors, which many loggers print even to a pipe. Of a flood of tiny lines, it may skip some, unless `keepsAll`. */
-export function readOutputLines(output: Readable, take: (line: string) => void, keepsAll = false): void {
+/**
+ * Removes colors, which many loggers print even to a pipe. It skips part of a flood of tiny lines, and cuts long ones,
+ * unless it is given `onTooLong`, which it calls for a line that is too long even then.
+ */
+export function readOutputLines(
+  output: Readable,
+  take: (line: string) => void,
+  onTooLong?: () => void,
+): void {
   const onLine = (line: string): void => take(stripVTControlCharacters(line))
   let rest = ''
-  output.setEncoding('utf8').on('data', (text: string) => {
-    const lines = (rest + text).split('\n')
-    rest = lines.pop()?.slice(0, PAGE_CHARS) ?? ''
-    for (const line of keepsAll ? lines : lines.slice(-LINES_MAX)) onLine(line)
+  output.setEncoding('utf8').on('data', (all: string) => {
     output.pause()
+    // Each line costs Raft's thread time, so many of them take several turns.
+    const [text = all] = (onTooLong && SOME_LINES.exec(all)) ?? []
+    if (text.length < all.length) output.unshift(all.slice(text.length))
+    const lines = (rest + text).split('\n')
+    rest = lines.pop() ?? ''
+    if (rest.length > WHOLE_LINE_CHARS_MAX) onTooLong?.()
+    if (!onTooLong || rest.length > WHOLE_LINE_CHARS_MAX) rest = rest.slice(0, PAGE_CHARS)
+    for (const line of lines.slice(-LINES_MAX)) onLine(line)
     setTimeout(() => output.resume(), text.length / CHARS_PER_MS)
   })
   output.on('end', () => rest && onLine(rest))

@@ -19,6 +19,7 @@ import {
   APP_FILES,
   type FromApp,
   HEADER_BYTES_MAX,
+  LEASE_FD,
   machineMs,
   type StartApp,
   type ToApp,
@@ -36,6 +37,8 @@ const HEALTH_MS = 20_000
 /** How long a failed request's error may take to appear in the output. */
 const OUTPUT_MS = 200
 const LAST_OUTPUT_MS = 1_000
+/** Enough to read all that the pipes hold. */
+const LAST_RESULT_MS = 15_000
 const STRAY_CHECK_MS = 60_000
 const ADVICE_MS = 60_000
 
@@ -44,6 +47,8 @@ export interface AppProcessInit {
   readonly code: CodeTree
   readonly contents: AppContents
   readonly childProcesses?: boolean
+  /** Whether its output is a result, of which nothing may be skipped. */
+  readonly keepsOutput?: boolean | undefined
   readonly log: Pick<AppLog, 'add'>
   /** Serves the process's connections to its database. */
   readonly onSocket: (socket: Socket) => void
@@ -59,6 +64,8 @@ export class AppProcess {
   readonly #mask: (text: string) => string
   #lastOutput = ''
   readonly #code: CodeTree
+  /** When this node last set the times of the code's files. */
+  #sealedMs = Date.now()
   #advisedMs = -Infinity
   #strayFile: string | undefined
   readonly socketPath: string
@@ -101,7 +108,7 @@ export class AppProcess {
     const child = spawn(process.execPath, [...(script ? [script] : []), 'app-process'], {
       cwd: join(root, code.cwd ?? ''),
       env: environmentOf({ directory, script, code, childProcesses, memoryMiB: start.memoryMiB }),
-      stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+      stdio: ['ignore', 'pipe', 'pipe', 'ipc', 'pipe'],
       detached: true, // so that Ctrl-C reaches only the node, which drains requests first
     })
     const aborting = addAbortListener(signal, () => void this.kill())
@@ -127,26 +134,34 @@ export class AppProcess {
       this.#advisedMs = performance.now()
       log.add(`debros: ${READ_ONLY_ADVICE}`, true)
     }
-    if (child.stdout) readOutputLines(child.stdout, (line) => print(line, false), start.isScript)
-    if (child.stderr) readOutputLines(child.stderr, print, start.isScript)
+    const tooLong = (): void => {
+      print('debros: a line of the output exceeds 2 MiB')
+      void this.kill()
+    }
+    const onTooLong = init.keepsOutput ? tooLong : undefined
+    if (child.stdout) readOutputLines(child.stdout, (line) => print(line, false), onTooLong)
+    if (child.stderr) readOutputLines(child.stderr, print, onTooLong)
+    child.stdio[LEASE_FD]?.on('error', () => {}) // `ended` reports the exit
     child.on('error', (error) => print(error.message))
     child.on('exit', () => {
       killGroup(child)
       // A child in another group may keep the output open.
-      setTimeout(() => child.stdio.map((stream) => stream?.destroy()), LAST_OUTPUT_MS).unref()
+      const waitMs = init.keepsOutput ? LAST_RESULT_MS : LAST_OUTPUT_MS
+      setTimeout(() => child.stdio.map((stream) => stream?.destroy()), waitMs).unref()
     })
     this.ended = new Promise<string>((resolve) => {
       child.on('close', (code, how) =>
         resolve(`the process ended with ${how ?? `exit code ${code}`}${this.#lastOutput}`),
       )
-    }).finally(() => {
+    }).finally(async () => {
       this.#lifetime.abort()
       clearInterval(touching)
       clearInterval(checking)
       aborting[Symbol.dispose]()
       void this.connections.destroy()
       database.close()
-      return removeAppFolder(directory)
+      await this.#reportStrayFile(log)
+      await removeAppFolder(directory)
     })
   }
 
@@ -159,7 +174,7 @@ export class AppProcess {
     return this.#advisedMs > -Infinity
   }
 
-  /** The one that the periodic check has found. */
+  /** The one that was found by the periodic check, or at the process's end. */
   get strayFile(): string | undefined {
     return this.#strayFile
   }
@@ -168,7 +183,9 @@ export class AppProcess {
   async findStrayFile(): Promise<string | undefined> {
     if (this.#code.scratch === undefined || process.geteuid?.() !== 0) return undefined
     const [inHome] = await readdir(join(this.#directory, APP_FILES.home)).catch(() => [])
-    return inHome ? `~/${inHome}` : await findStrayFile(this.#code, join(this.#directory, APP_FILES.code))
+    return inHome
+      ? `~/${inHome}`
+      : await findStrayFile(this.#code, join(this.#directory, APP_FILES.code), this.#sealedMs)
   }
 
   async #reportStrayFile(log: AppProcessInit['log']): Promise<void> {
@@ -179,9 +196,11 @@ export class AppProcess {
 
   async #touch(): Promise<void> {
     const now = new Date()
+    this.#sealedMs = Infinity
     for (const name of [APP_FILES.temporary, APP_FILES.home])
       await lutimes(join(this.#directory, name), now, now).catch(() => {}) // the process may have ended
     await touch(this.#code, join(this.#directory, APP_FILES.code))
+    this.#sealedMs = Date.now()
   }
 
   /** Resolves with true if the socket's file vanishes, as when the system cleans `/tmp`, or with false on exit. */
@@ -249,7 +268,8 @@ export class AppProcess {
 
   /** Until the result is disposed of, the process kills itself when the lock expires, even if this node hangs. */
   keepLeased(lock: RecordLock): Disposable {
-    const sendLease = (): void => this.#send({ type: 'lease', untilMs: machineMs() + lock.leftMs() })
+    const pipe = this.#child.stdio[LEASE_FD] as Socket // it was spawned with one
+    const sendLease = (): void => void pipe.write(`${machineMs() + lock.leftMs()}\n`)
     sendLease()
     return setInterval(sendLease, LEASE_RENEWAL_MS)
   }

@@ -30,7 +30,7 @@ const READY_POLL_MS = 200
 const PROCESSES_KEPT = 3
 const KEYS_BYTES_MAX = 256 * 1024
 
-interface SpawnInit extends Pick<AppProcessInit, 'code' | 'log' | 'signal'> {
+interface SpawnInit extends Pick<AppProcessInit, 'code' | 'log' | 'signal' | 'keepsOutput'> {
   readonly manifest: Manifest
   readonly secrets: AppState['secrets']
   readonly role: Pick<StartApp, 'args' | 'servesRequests' | 'hasSchedules' | 'isScript'>
@@ -265,7 +265,7 @@ export class HostedApp implements RunningApp {
   }
 
   async #spawn(init: SpawnInit): Promise<AppProcess> {
-    const { manifest, secrets, code, role, log, signal, socketUses } = init
+    const { manifest, secrets, code, role, log, signal, socketUses, keepsOutput } = init
     const { site, node, contents } = this
     const { memoryMiB, databaseSocket = true, childProcesses = false } = manifest
     // Its API key needs a quorum.
@@ -289,7 +289,16 @@ export class HostedApp implements RunningApp {
       database,
     }
     const onSocket = (socket: Socket) => node.serveAppSocket?.(socket, (kind) => socketUses?.add(kind))
-    return await AppProcess.start({ start, code, childProcesses, contents, log, onSocket, signal })
+    return await AppProcess.start({
+      start,
+      code,
+      childProcesses,
+      contents,
+      log,
+      onSocket,
+      signal,
+      keepsOutput,
+    })
   }
 
   async #apiKey(): Promise<string> {

@@ -30,6 +30,7 @@ interface Script {
   readonly manifest: Manifest
   readonly secrets: AppSecrets
   readonly report: (progress: DeployProgress) => void
+  readonly keepsOutput?: boolean
   /** The script is killed if this lock is lost. */
   readonly lock?: RecordLock
   /** Called once the script is ready. It does not run if this rejects. */
@@ -57,6 +58,8 @@ export async function runScript(app: HostedApp, script: Script): Promise<Ending>
       throw error
     })
     const ending = await process.runScript()
+    if (ending.exitCode === 0 && process.strayFile)
+      return { exitCode: 1, how: `it wrote ${process.strayFile}, which is lost` }
     if (ending.exitCode === 0 || !(signal.aborted || (lock && lock.leftMs() <= 0))) return ending
     const killed = timeLimit.aborted
       ? `after ${MINUTES_MAX} minutes`
@@ -80,7 +83,7 @@ export async function runOnce(
   await checkUploaded(app, Object.values(code.files))
   const run: ScriptRun = { id: randomUUID(), script: name, timeMs: Date.now(), node: app.node.selfId }
   const { exitCode, how, killed } = await runScript(app, {
-    ...{ label: name, code, manifest, secrets: app.state.secrets, report },
+    ...{ label: name, code, manifest, secrets: app.state.secrets, report, keepsOutput: true },
     beforeRun: () => record(app, run),
   }).catch((error: unknown) => {
     throw deployFailed(`the script did not start: ${errorMessage(error)}`)

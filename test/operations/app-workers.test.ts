@@ -94,11 +94,15 @@ test(
 test('worker - may be all that an app has', WITH_PEBBLE, async () => {
   const { nodes, debros, write } = await app(1)
   write(
-    { 'worker.mjs': "console.log('working'); setInterval(() => {}, 1000)" },
+    {
+      'worker.mjs':
+        "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 15000); console.log('working'); setInterval(() => {}, 1000)",
+    },
     { server: undefined, files: undefined, worker: 'worker.mjs' },
   )
   expect(await debros('deploy')).toMatch(/^exit 0(?!.*GET)/s)
-  expect(await debros('logs')).toContain('working')
+  // It may block for longer than its lock lasts.
+  await soon(() => debros('logs')).toContain('working')
   expect(await debros('deploy list')).toMatch(/The worker runs version 3.*The app is healthy/s)
   expect(await nodes[0].probe()).toBe('200 ready')
 })
@@ -121,6 +125,9 @@ test(
         'fix.mjs': `${keysOff}\n${child}
         for (let n = 0; n < 5000; n++) console.log(n)
         console.error('with', process.argv.slice(2), process.env.TOKEN); process.exitCode = 7`,
+        'long.mjs': "console.log('x'.repeat(process.argv[2]))",
+        'file.mjs':
+          "import { DatabaseSync } from 'node:sqlite'; new DatabaseSync('new.db').exec('CREATE TABLE t (a)')",
         'hang.mjs': "console.log('begun'); setInterval(() => {}, 1000)",
       },
       { release: 'release.mjs', childProcesses: true },
@@ -133,13 +140,17 @@ test(
     await query('DELETE FROM parents')
     expect(await query('SELECT count(*) FROM children')).toBe('[["0"]]')
 
+    expect(/x{9,}/.exec(await debros('deploy run long.mjs 900000'))[0].length).toBe(900_000)
+    expect(await debros('deploy run long.mjs 5000000')).toMatch(/^exit 4.*exceeds 2 MiB/s)
+    expect(await debros('deploy run file.mjs')).toMatch(/^exit 1.*read-only/s)
+
     const hanging = debros('deploy run hang.mjs')
     await soon(() => debros('logs')).toContain('hang.mjs: begun')
     await nodes[0].kill()
     expect(await hanging).toMatch(/^exit 4.*outcome is unknown.*may have done/s)
     nodes[0].start()
     await soon(() => debros('deploy list')).toMatch(
-      /hang.mjs .* running, or unknown\nfix.mjs .* exit code 7\n\n/,
+      /hang.mjs .* running, or unknown\n(?:.*\n){3}fix.mjs .* exit code 7\n\n/,
     )
   },
 )

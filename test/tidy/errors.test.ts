@@ -152,7 +152,8 @@ const FOREIGN = /^(?:SQLITE|AWS|WHEN|LEVEL|HPE|ERR|CERT|DEPTH_ZERO|SELF_SIGNED|U
 /** The codes that libSQL's protocol has for statements. They are results, and never thrown. */
 const OF_LIBSQL = ['SQL_PARSE_ERROR', 'SQL_NO_STATEMENT', 'SQL_MANY_STATEMENTS', 'ARGS_INVALID']
 /** The environment variables of server code. */
-const OF_APPS = /^(?:DEBROS_APP|DATABASE|TURSO)_(?:URL|KEY|DATABASE_URL|AUTH_TOKEN)$|^PROTOCOL_HEADER$/
+const OF_APPS =
+  /^(?:DEBROS_APP|DATABASE|TURSO)_(?:URL|KEY|DATABASE_URL|AUTH_TOKEN)$|^PROTOCOL_HEADER|NG_TRUST_PROXY_HEADERS$/
 
 describe('this tree', () => {
   test('errors - the codes in the source are those in the document, and those that need no place there', () => {

@@ -21,7 +21,7 @@ const INTERNAL = {
   'cluster/membership/bootstrap': ['ms'],
   'cluster/state-machine/log-time': ['afterMs'],
   'deploy/app-log': ['text.length / CHARS_PER_MS'],
-  'deploy/app-process': ['timeoutMs'],
+  'deploy/app-process': ['timeoutMs', 'waitMs'],
   'deploy/locks': ['Math.max(0, this.leftMs())', 'ms'],
   'deploy/process/watchdog': ['leftMs'],
   'feeds/core/history': ['cursorIntervalMs / REFRESH_GROUPS'],

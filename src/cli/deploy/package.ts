@@ -2,7 +2,7 @@
 
 import { hash } from 'node:crypto'
 import { existsSync, realpathSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { join, relative, resolve } from 'node:path'
 import {
   CODE_TREE,
   type Content,
@@ -157,6 +157,15 @@ function checkFields(project: Project, isFolder: boolean): void {
   if (project.cwd !== undefined && isFile(project.cwd)) throw deployFailed('"cwd" must be a folder')
   if (project.scratch?.some((path) => isInside(resolve(path), resolve('.'))))
     throw deployFailed('"scratch" must name single folders, not the whole project')
+  // Node's permissions then deny the shorter name itself, so that `mkdir` fails on it.
+  const scratch = project.scratch?.map((path) => relative('.', path)) ?? []
+  const clash = scratch.find((path) =>
+    scratch.some((other) => other.startsWith(path) && !isInside(path, other)),
+  )
+  if (clash !== undefined)
+    throw deployFailed(
+      `in "scratch", ${clash} is the beginning of another name. Rename one, or list a folder that holds both`,
+    )
   if (isFolder && project.schedules.length > 0 && project.scheduler === undefined)
     throw deployFailed(
       'the schedules of a server folder need a "scheduler": a module that exports "scheduled"',

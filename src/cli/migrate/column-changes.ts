@@ -25,6 +25,9 @@ export interface TableChange {
   readonly renames: readonly { readonly from: string; readonly to: string }[]
   /** The names and symbols in the file's statements that can copy values. */
   readonly copied: ReadonlySet<string>
+  readonly isRebuilt: boolean
+  /** The columns that the file's DROP COLUMN statements name in this table. */
+  readonly dropped: readonly string[]
 }
 
 export async function checkColumns(
@@ -63,18 +66,25 @@ export async function checkColumns(
 
 /** Finds the columns that may hold a column's values after the file. Unless `isKept`, only a comparison can tell. */
 function trace(column: StoredColumn, change: TableChange) {
-  const { before, after, renames, copied } = change
+  const { before, after, renames, copied, isRebuilt, dropped } = change
   const names = [column.name]
   for (const { from, to } of renames) if (names.at(-1) === from) names.push(to)
   const named = names.flatMap((name) => after.filter((other) => other.name === name)).at(-1)
+  const isCopied = copied.has('*') || names.some((name) => copied.has(name))
+  // A new column of the same name has the values only if the file copies them. An emptied table is `lost-rows`.
+  const isNew =
+    (isRebuilt || names.some((name) => dropped.includes(name))) && after.some(({ count }) => count > 0)
+  if (isNew && !isCopied) return { change, candidates: [], isKept: false }
   if (named !== undefined) return { change, candidates: [named], isKept: true }
   // A rebuild may rename a column, which shows only in its values.
   const added = after.filter(({ name }) => !before.some((other) => other.name === name))
-  const isRenamed = added.some(
-    ({ affinity, count, length }) =>
-      affinity === column.affinity && count === column.count && length === column.length,
-  )
-  const mayBeConverted = !isRenamed && (copied.has(column.name) || copied.has('*'))
+  const isRenamed =
+    isCopied &&
+    added.some(
+      ({ affinity, count, length }) =>
+        affinity === column.affinity && count === column.count && length === column.length,
+    )
+  const mayBeConverted = !isRenamed && isCopied
   const candidates = mayBeConverted ? added.filter(({ count }) => count >= column.count) : []
   return { change, candidates, isKept: isRenamed }
 }

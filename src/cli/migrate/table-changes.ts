@@ -78,10 +78,16 @@ export async function watchTables(
       if (table === undefined) continue // that is `lost-rows`
       const after = await columnsOf(connection, table)
       const own = renames.filter((rename) => rename.table === old || rename.table === table)
-      changed.push({ old, table, before: columns, after, renames: own, copied })
       const isRebuilt = changes.some(
         (one) => one.table === old && (one.verb === 'drop' || (one.to && table === old)),
       )
+      const dropped = changes
+        .filter((one) => one.verb === 'alter' && [old, table].includes(one.table))
+        .flatMap(({ words }) => {
+          const at = words.findIndex(({ word }) => word === 'drop')
+          return at < 0 ? [] : (words[at + (words[at + 1]?.word === 'column' ? 2 : 1)]?.name ?? [])
+        })
+      changed.push({ old, table, before: columns, after, renames: own, copied, isRebuilt, dropped })
       const numbering = numberings.get(old)
       if (!isRebuilt || numbering === undefined) continue
       // An INTEGER PRIMARY KEY is copied like any column, as long as it stays one.

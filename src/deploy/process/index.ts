@@ -3,6 +3,7 @@ export {
   CALLER_HEADER,
   type FromApp,
   HEADER_BYTES_MAX,
+  LEASE_FD,
   machineMs,
   type StartApp,
   type ToApp,

@@ -54,8 +54,12 @@ export type ToApp =
   | { readonly type: 'run' }
   /** Asks for a response once the code's work is done. It gets no more requests. */
   | { readonly type: 'finish' }
-  /** A lease: the process kills itself at `untilMs` unless the node renews it. So it stops even if the node hangs. */
-  | { readonly type: 'lease'; readonly untilMs: number }
+
+/**
+ * The descriptor of a pipe for leases: lines with the time at which the process kills itself, so that it stops even if
+ * the node hangs. The watchdog's thread reads it, because a worker may block its own for longer than a lease lasts.
+ */
+export const LEASE_FD = 4
 
 /**
  * Reads a monotonic clock that the node and the app process share. Deadlines on it stay correct even if blocking code

@@ -10,7 +10,7 @@ import { patchBuiltins } from './builtins.ts'
 import { useDatabaseSocket } from './database/index.ts'
 import { deferSigterm, exitWithChildren, printError } from './lifetime.ts'
 import { AppServers } from './listen.ts'
-import { APP_FILES, type FromApp, machineMs, type StartApp, type ToApp } from './messages.ts'
+import { APP_FILES, type FromApp, type StartApp, type ToApp } from './messages.ts'
 import { NodeServer } from './node-server.ts'
 import { type SocketHandler, serveSocket } from './socket.ts'
 import { startWatchdog } from './watchdog.ts'
@@ -45,21 +45,20 @@ export function runAppProcess(): Promise<never> {
     )
   const terminate = deferSigterm()
   let app: Promise<RunningApp>
-  let watchdog: ReturnType<typeof startWatchdog>
   process.on('disconnect', exitWithChildren)
   // An unhandled rejection in one request must not fail all others.
   process.on('unhandledRejection', printError)
   process.on('message', (message: ToApp) => {
     if (message.type === 'start') {
-      watchdog = startWatchdog(message.memoryMiB, { mayBlock: message.isScript === true })
+      startWatchdog(message.memoryMiB, { mayBlock: message.isScript === true })
       app = start(message, terminate)
       respond(app)
     } else if (message.type === 'tick') respond(app.then((running) => running.tick?.(message.event)))
     else if (message.type === 'run') void app.then((running) => running.run?.())
-    else if (message.type === 'finish') {
+    else {
       process.once('exit', () => send({ type: 'debros:done' })) // how most servers end after SIGTERM
       respond(app.then((running) => running.finish()))
-    } else watchdog.postMessage(message.untilMs - machineMs())
+    }
   })
   return new Promise(() => {})
 }
