@@ -5,8 +5,8 @@ const DENIED_WRITE =
   /--allow-fs-write|FileSystemWrite|\bEACCES\b|SQLITE_(?:CANTOPEN|READONLY)|unable to open (?:database file|connection to local database)|readonly database/i
 
 export const READ_ONLY_ADVICE =
-  "The code's folder is read-only, because its files would be lost at the next restart. Keep data in the database (DATABASE_URL) or in an object store. " +
-  'Put temporary files into os.tmpdir(), or list their folder in "scratch" in debros.json'
+  "The code's folder is read-only, because its files would be lost at the next restart. Keep data in the database (DATABASE_URL) or in an object store; " +
+  'docs/recipes.md shows both for uploads. Only for files that may be lost, such as a cache, use os.tmpdir(), or list their folder in "scratch" in debros.json'
 
 export function isDeniedWrite(output: string): boolean {
   return DENIED_WRITE.test(output)

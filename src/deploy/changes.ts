@@ -247,6 +247,10 @@ export function withSecret(
   const { [name]: old, ...others } = state.secrets
   const isGenerated = app.live?.manifest.generatedSecrets.includes(name) === true
   if (old === undefined && change !== 'set') throw deployFailed(`there is no secret ${name}`)
+  if (/^(?:TURSO_)?DATABASE_URL$/.test(name) && /^(?:file:|sqlite:|[./])/.test(value))
+    throw deployFailed(
+      `a file on a node does not last, so ${name} cannot name one. Leave it unset: nodes set it to the cluster's database`,
+    )
   if (isGenerated && change !== 'rotate')
     throw deployFailed(
       `${name} is generated, and data may be encrypted under it. Use "debros deploy secret rotate"`,

@@ -188,6 +188,9 @@ test('read-only code - a write fails at once, and is explained', WITH_PEBBLE, as
   for (const path of ['a', 'var/a', 'files.mjs', 'HOME/a', '../a', 'var/cache-2'])
     expect(await statusOf(path), path).toBe('500')
   expect(await debros('logs')).toMatch(/debros: The code's folder is read-only/)
+  expect(await debros('deploy secret set DATABASE_URL', { input: 'file:local.db' })).toMatch(
+    /^exit 1.*does not last/s,
+  )
 
   expect(await deploy('process.env.HOME_STATUS = 400')).toMatch(/^exit 1.*has status 400.*"health"/s)
   expect(await deploy('process.env.HOME_STATUS = 400', { files: 'public' })).toMatch(

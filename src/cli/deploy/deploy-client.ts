@@ -105,6 +105,8 @@ export class DeployClient {
           : 'give the URL of the app with --url, DEBROS_URL or "url" in debros.json, or use --dev',
       )
     if (!allowHttp) checkEncrypted(parsed, 'the deploy key')
+    // Browsers and curl take these names for loopback, but many resolvers do not.
+    if (parsed.protocol === 'http:' && parsed.hostname.endsWith('.localhost')) parsed.hostname = 'localhost'
     this.url = parsed.origin + parsed.pathname.replace(/\/$/, '')
     const isInClusterFile = origins.includes(parsed.origin)
     const deploy = formatFlags({

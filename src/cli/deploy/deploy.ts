@@ -57,7 +57,8 @@ export async function deployProject(
   const platforms = nativeModules.length > 0 ? (await client.call('platforms', {})).platforms : []
   for (const note of [...notes, ...nativeWarnings(nativeModules, platforms)]) io.error(note)
   rejectPrisma8Project('.')
-  if (project.migrations !== undefined) await checkOwnMigrator(project.migrations, code)
+  if (project.migrations !== undefined)
+    await checkOwnMigrator(project.migrations, [code.server, code.scheduler, code.release, code.worker])
   if (code.server !== undefined) await warnOfHiddenRoutes(project.routes ?? [], io)
   await uploadMissing(client, chunks, io)
   if (project.migrations !== undefined && !(await migrate(client, project.migrations, options, io)))

@@ -7,8 +7,8 @@ import { relative } from 'node:path'
 import { deployFailed } from '../../deploy/format/index.ts'
 import { drizzleTablesOf } from '../migrate/drizzle-config.ts'
 import { isDrizzleFile, readMigrations } from '../migrate/folder.ts'
+import type { CodeFiles } from './code/collect.ts'
 import { isInstalled } from './code/workspace.ts'
-import type { AppCode } from './package.ts'
 
 const SCRIPT = /(?<!\.d)\.[cm]?[jt]sx?$/
 const DRIZZLE = /node_modules[/\\]drizzle-(?:orm|kit)[/\\]/
@@ -21,11 +21,9 @@ const SHORTHAND = /migrationsTable(?=\s*[,}])(?<=(?:(?<!\$)\{|,)\s*(?:\/\/.*\s*)
 
 export async function checkOwnMigrator(
   folder: string,
-  { server, scheduler, release, worker }: AppCode,
+  programs: readonly (CodeFiles | undefined)[],
 ): Promise<void> {
-  const paths = new Set(
-    [server, scheduler, release, worker].flatMap((code) => [...(code?.files.values() ?? [])]),
-  )
+  const paths = new Set(programs.flatMap((code) => [...(code?.files.values() ?? [])]))
   const settings = [...paths]
     .filter((path) => SCRIPT.test(path) && !DRIZZLE.test(path))
     .flatMap((path) => tablesSetIn(path).map((table) => ({ file: relative('.', path), table })))

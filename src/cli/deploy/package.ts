@@ -17,6 +17,7 @@ import { isFile } from './code/trace.ts'
 import { Transpiler } from './code/transpile.ts'
 import { treeOf } from './code/tree.ts'
 import { isInside } from './code/workspace.ts'
+import { checkOwnMigrator } from './own-migrator.ts'
 import { PROJECT_FILE, type Project, publicFoldersOf } from './project.ts'
 import { shadowedRoutesAdvice } from './shadowed-routes.ts'
 import { packageSite } from './site.ts'
@@ -115,6 +116,7 @@ export async function packageScript(
 ): Promise<Pick<AppPackage, 'chunks' | 'notes'> & { readonly code: Content }> {
   if (!isFile(path)) throw deployFailed(`${path} is not a file`)
   const files = await scriptOf(project, built(path))
+  if (project.migrations !== undefined) await checkOwnMigrator(project.migrations, [files])
   const { chunks, add } = chunker()
   const tree = parseAs(CODE_TREE, 'the script', { ...treeOf(files, add, project.scratch ?? []), args })
   return { code: add(Buffer.from(JSON.stringify(tree))), chunks, notes: files.notes }

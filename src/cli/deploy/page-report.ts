@@ -1,6 +1,6 @@
 /** Words the check of a deployment's home page, and looks in the project for the files that it lacked. */
 import { globSync } from 'node:fs'
-import { basename, resolve, sep } from 'node:path'
+import { basename, join, relative, resolve, sep } from 'node:path'
 import { unescape as decodePath } from 'node:querystring'
 import type { PageReport } from '../../deploy/format/index.ts'
 import { visible } from '../terminal/display.ts'
@@ -8,6 +8,7 @@ import type { AppCode } from './package.ts'
 import { PROJECT_FILE, type Project, publicFoldersOf } from './project.ts'
 
 const SHOWN_MAX = 10
+const PACKAGE = /^node_modules\/(?:@[^/]+\/)?[^./][^/]*/
 const NOT_SEARCHED = new Set(['node_modules', 'data', 'coverage', 'test', 'tests', 'docs'])
 /** `**` skips hidden folders, but this one holds Nitro's build. */
 const ALL_FILES = ['**/*.*', '.output/**/*.*']
@@ -37,7 +38,16 @@ function notUploaded(
   uploaded: ReadonlyMap<string, string>,
 ): string[] {
   const published = publicFoldersOf(project).map(({ folder }) => resolve(folder) + sep)
-  const files = globSync(ALL_FILES, { exclude: (path) => NOT_SEARCHED.has(basename(path)) })
+  // A package that the server imports may have a site of its own, such as an admin page.
+  const packages = new Set([...uploaded.keys()].flatMap((file) => PACKAGE.exec(relative('.', file)) ?? []))
+  const isSkipped = (path: string): boolean => NOT_SEARCHED.has(basename(path))
+  const inPackages = [...packages].flatMap((cwd) =>
+    globSync('**/*.{js,css}', { cwd, exclude: isSkipped }).map((file) => join(cwd, file)),
+  )
+  const files = [
+    ...globSync(ALL_FILES, { exclude: isSkipped }),
+    ...inPackages.filter((file) => paths.some((path) => `/${file}`.endsWith(path))),
+  ]
     .filter(
       (file) => !uploaded.has(resolve(file)) && !published.some((folder) => resolve(file).startsWith(folder)),
     )

@@ -20,11 +20,6 @@ const WORKSPACE = z.object({
   projects: z.record(z.string(), WITH_SERVER.optional().catch(undefined)).catch({}),
 })
 
-/** Not the variable NG_ALLOWED_HOSTS: as a secret, the domain would be masked in the app's log. */
-const HOSTS =
-  'Angular responds with 400 to a host that it does not know. Before you build, set this in the build options of angular.json:\n' +
-  '  "security": { "allowedHosts": ["DOMAIN"] }'
-
 /** Undefined unless a project of `angular.json` builds a server. */
 export function findAngular(dir: string): Framework | undefined {
   const [first, ...others] = Object.entries(projectsIn(dir)).filter(([, project]) => project !== undefined)
@@ -42,7 +37,7 @@ export function findAngular(dir: string): Framework | undefined {
       files: posix.join(base, browser),
     },
     needs: [],
-    advice: [HOSTS, ...(others.length > 0 ? [choice] : [])],
+    advice: others.length > 0 ? [choice] : [],
   }
 }
 

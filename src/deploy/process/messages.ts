@@ -31,6 +31,7 @@ export interface StartApp {
   readonly port: number | undefined
   readonly namespace: string
   readonly url: string
+  readonly aliases?: readonly string[]
   readonly peers: readonly string[]
   /** Environment variables, which secrets of the same name override. */
   readonly variables: Readonly<Record<string, string>>

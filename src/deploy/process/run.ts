@@ -65,7 +65,10 @@ export function runAppProcess(): Promise<never> {
 
 async function start(init: StartApp, terminate: () => Promise<void>): Promise<RunningApp> {
   const servers = await AppServers.intercept(init.port)
-  Object.assign(process.env, SERVER_VARIABLES, { PORT: String(servers.port) }, init.variables, init.secrets)
+  // For any other host, Angular responds with 400, or stops rendering on the server.
+  const NG_ALLOWED_HOSTS = [init.url, ...(init.aliases ?? [])].map((url) => new URL(url).hostname).join()
+  const own = { PORT: String(servers.port), NG_ALLOWED_HOSTS }
+  Object.assign(process.env, SERVER_VARIABLES, own, init.variables, init.secrets)
   process.env.NODE_OPTIONS = `${init.secrets.NODE_OPTIONS ?? ''} ${FOR_CHILDREN}`.trim()
   await patchBuiltins(join(init.directory, APP_FILES.loader))
   process.setSourceMapsEnabled(true)

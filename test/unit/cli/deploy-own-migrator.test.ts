@@ -21,7 +21,7 @@ async function check(code, { path = 'server.js', role = 'server', migration = '1
   }
   installDrizzleKit(project)
   const uploaded = { [role]: { files: new Map([[path, join(project, path)]]) } }
-  return await checkOwnMigrator(join(project, 'drizzle'), uploaded).then(
+  return await checkOwnMigrator(join(project, 'drizzle'), Object.values(uploaded)).then(
     () => '',
     ({ message }) => message,
   )

@@ -239,7 +239,7 @@ test.each([
 ])("init - finds Angular's server for the outputPath %j", async (outputPath, server, folder, files) => {
   const { project, out } = await init({ scripts: { start: 'ng serve' } }, angularWith({ outputPath }))
   expect(project).toMatchObject({ server, entry: `${folder}/server.mjs`, files })
-  expect(out).toContain('"security": { "allowedHosts": ["DOMAIN"] }')
+  expect(todosIn(out)).toEqual([])
 })
 
 test.each([{ ssr: undefined }, { outputMode: 'static' }])(

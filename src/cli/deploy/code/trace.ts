@@ -129,7 +129,10 @@ export function checkImports(entry: string, { imports, unparsed }: Trace): strin
   for (const one of imports) {
     if (one.targets.length > 0 || isInstalled(one.parent)) continue
     const isRelative = one.specifier.startsWith('.')
-    const advice = isRelative ? 'Give the full file name, or build again' : 'Install it, or bundle the code'
+    const forFile = /\.[cm]?ts$/.test(one.parent)
+      ? 'or set "transpile": true in debros.json'
+      : 'or build again'
+    const advice = isRelative ? `Give the full file name, ${forFile}` : 'Install it, or bundle the code'
     const problem = `${relative('.', one.parent)} imports "${one.specifier}", which cannot be found. ${advice}`
     const isChunk = isRelative && !one.isRequire
     if ((isChunk || isStatic(one)) && reached.has(one.parent)) throw deployFailed(problem)
