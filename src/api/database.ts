@@ -318,7 +318,10 @@ export interface DatabaseService extends DatabaseFeeds, FileService<ReadOptions 
    *   replicated and nobody reported the result. Loading it again is harmless if nobody has written since.
    */
   load(source: AsyncIterable<Uint8Array>, options?: LoadOptions): Promise<DatabaseResponse>
-  /** Checks whether `source` could be loaded, and describes it. Changes nothing. Rejects like `load`. */
+  /**
+   * Checks whether `source` could be loaded, and describes it. Changes nothing. Rejects like `load`, and with
+   * `LOAD_INVALID` for SQL text that is blank, is cut off or has a syntax error.
+   */
   examine(source: AsyncIterable<Uint8Array>, options?: LoadOptions): Promise<FileContents>
   /**
    * Loads a SQLite file as the first data of a cluster. Rejects with `BOOT_REFUSED` if this node is not the

@@ -87,7 +87,7 @@ export class Loads {
         await copy.check(options.isBackup)
         return { kind, tables: await copy.contents() }
       }
-      await copy.text(this.#trustsIndexes)
+      await copy.checkText(this.#trustsIndexes)
       return { kind, tables: [] }
     })
   }

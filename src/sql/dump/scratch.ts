@@ -16,6 +16,7 @@ import { SessionFactory, type SqliteSession } from '../session/session.ts'
 import { type Connection, HARMLESS, NOTHING_STICKY } from '../sqlite/connection.ts'
 import type { SqliteBinary } from '../sqlite/sqlite-binary.ts'
 import { AnalysisCache } from '../text/analysis-cache.ts'
+import { checkScript } from './check-script.ts'
 import { dumpSql } from './dump.ts'
 import { inspectText } from './inspect-text.ts'
 import { describeMissingFeatures, describeOversizedRow } from './load-checks.ts'
@@ -130,11 +131,25 @@ export class Scratch {
    * `LOAD_INVALID` if it cannot be imported.
    */
   text(trustsIndexes = false): Generator<Uint8Array<ArrayBuffer>> {
+    return chunksOf(this.#inspected(trustsIndexes))
+  }
+
+  /** Like {@link text}, but only checks the script, and also for the faults that an import finds by running it. */
+  checkText(trustsIndexes: boolean): void {
+    try {
+      checkScript(this.#inspected(trustsIndexes), this.#open('write', this.#file.newTemporary()).connection)
+    } catch (error) {
+      if (!(error instanceof StatementError)) throw failed('the look at the text', error)
+      throw new DebrosError('LOAD_INVALID', `not a SQLite file or a complete SQL dump: ${error.message}`)
+    }
+  }
+
+  #inspected(trustsIndexes: boolean): BlockFile {
     try {
       const { text, refusal } = inspectText(this.#file, (file) => this.#open('write', file), trustsIndexes)
       if (refusal !== undefined)
         throw new DebrosError('LOAD_INVALID', `not a text that can be loaded: ${refusal}`)
-      return chunksOf(text)
+      return text
     } catch (error) {
       throw failed('the look at the text', error)
     }

@@ -32,6 +32,8 @@ export interface SqlScratch extends AsyncDisposable {
    * nobody could write to, or, unless `trustsIndexes` is set, an index that points at other rows.
    */
   text(trustsIndexes?: boolean): Promise<AsyncIterable<Uint8Array>>
+  /** Rejects like `text`, and also if the script is blank, is cut off or has a syntax error. */
+  checkText(trustsIndexes: boolean): Promise<void>
   /**
    * The database, or some of its tables, as SQL text. Rejects with `BACKUP_INVALID` if a table does not
    * exist.
@@ -76,6 +78,7 @@ export function createSqlScratch({
       yield* await call('file', undefined).then(readChunks)
     },
     text: (trustsIndexes = false) => call('text', trustsIndexes).then(readChunks),
+    checkText: (trustsIndexes) => call('checkText', trustsIndexes),
     dump: (tables) => call('dump', tables).then(readChunks),
     async contents() {
       const chunks: Uint8Array[] = []

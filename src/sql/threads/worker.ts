@@ -97,6 +97,7 @@ function scratchCalls(scratch: Scratch) {
     vacuum: () => scratch.vacuum(),
     contents: () => begin(scratch.contents()),
     file: () => begin(scratch.read()),
+    checkText: (trustsIndexes: boolean) => scratch.checkText(trustsIndexes),
     text: (trustsIndexes: boolean) => begin(scratch.text(trustsIndexes)),
     dump: (tables: readonly string[] | undefined) => begin(scratch.dump(tables)),
     /** The next chunks, or an empty array at the end. */
