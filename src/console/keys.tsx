@@ -3,13 +3,14 @@
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { CopyAs } from './copy-as.tsx'
-import { Dialog, Field, Form, Input, Line, Listing, Problem, Title } from './parts.tsx'
+import { Dialog, Field, Form, Input, Line, Listing, msText, Problem, Title } from './parts.tsx'
 import type { Action } from './snippets.ts'
 import { textOf, useAction, useAnswer, useOpened, useProblem, useShared } from './state.tsx'
 import { withLineEndsOf } from './typed-values.ts'
 import { Bytes, decodeText, fromHex, hex, Text, toBase64, toBytes } from './values.tsx'
 
 const PAGE_KEYS = 100
+const NOT_HEX = 'The value must be pairs of hexadecimal digits.'
 
 export function Keys(): JSX.Element {
   const { session } = useShared()
@@ -37,6 +38,7 @@ export function Keys(): JSX.Element {
         enter={() => {
           setCursors([undefined])
           setPrefix(typed)
+          reload()
         }}
       >
         <button type="submit">Find</button>
@@ -51,7 +53,10 @@ export function Keys(): JSX.Element {
         <p class="notice">There are no {prefix === '' ? 'keys yet' : 'matching keys'}.</p>
       )}
       {data && data.entries.length > 0 && (
-        <Listing label="Keys" columns={['Key', 'Value', { number: 'Bytes' }, { number: 'Revision' }]}>
+        <Listing
+          label="Keys"
+          columns={['Key', 'Value', { number: 'Bytes' }, { number: 'TTL' }, { number: 'Revision' }]}
+        >
           {data.entries.map((entry) => (
             <tr key={entry.key}>
               <td>
@@ -63,6 +68,7 @@ export function Keys(): JSX.Element {
                 <Blob data={entry.value} size={entry.size} />
               </td>
               <td class="number">{entry.size.toLocaleString()}</td>
+              <td class="number">{entry.ttlMs && msText(entry.ttlMs)}</td>
               <td class="number">{entry.revision}</td>
             </tr>
           ))}
@@ -114,6 +120,8 @@ interface Entry {
   readonly value: string
   readonly size: number
   readonly revision: number
+  /** The remaining TTL, if the key expires. */
+  readonly ttlMs?: number
 }
 
 interface KeyDialogInit {
@@ -127,27 +135,31 @@ function KeyDialog({ name, close }: KeyDialogInit): JSX.Element {
   const { connection, session, say } = useShared()
   const [key, setKey] = useState(name === undefined ? '' : readable(toBytes(name)).text)
   const [value, setValue] = useState('')
-  /** The stored value as text. Undefined while it loads, or if the key does not exist yet. */
-  const [stored, setStored] = useState<string>()
+  /** Undefined while it loads, or if the key does not exist yet. */
+  const [stored, setStored] = useState<Entry>()
+  /** The value before it was edited as text. A text area does not keep its line ends. */
+  const [unedited, setUnedited] = useState('')
   const [isHex, setHex] = useState(false)
-  const [seconds, setSeconds] = useState('')
-  const [revision, setRevision] = useState(0)
+  /** Undefined until the user edits the TTL. */
+  const [typedSeconds, setSeconds] = useState<string>()
   const [problem, setProblem] = useProblem()
   const [isSure, setSure] = useState(false)
   const [isBusy, act] = useAction(setProblem)
   const canWrite = session.may.write === true
   const isLoading = name !== undefined && stored === undefined
 
+  const show = ({ text, isText }: Readable): void => {
+    setValue(text)
+    setUnedited(text)
+    setHex(!isText)
+  }
   useEffect(() => {
     if (name === undefined) return
     connection.call<{ entry?: Entry }>('key', { key: name }).then(
       ({ entry }) => {
         if (entry === undefined) return setProblem('This key no longer exists.')
-        const { text, isText } = readable(toBytes(entry.value))
-        setValue(text)
-        setStored(text)
-        setHex(!isText)
-        setRevision(entry.revision)
+        setStored(entry)
+        show(readable(toBytes(entry.value)))
       },
       (error) => setProblem(textOf(error)),
     )
@@ -159,34 +171,42 @@ function KeyDialog({ name, close }: KeyDialogInit): JSX.Element {
       say(done)
       close(true)
     })
-  const ttlMs = Math.round(Number(seconds) * 1_000)
-  const lifetime = ttlMs > 0 ? { ttlMs } : {}
-  const exact = withLineEndsOf(stored ?? '', value)
+  const seconds = typedSeconds ?? (stored?.ttlMs === undefined ? '' : String(Math.ceil(stored.ttlMs / 1_000)))
+  const ttlMs = Math.ceil(Number(seconds) * 1_000) || undefined
+  const exact = withLineEndsOf(unedited, value)
+  const bytes = isHex ? fromHex(value) : new TextEncoder().encode(exact)
+  const isEdited =
+    typedSeconds !== undefined || bytes === undefined || toBase64(bytes) !== (stored?.value ?? '')
+  const switchNotation = (): void => {
+    const next = bytes && (isHex ? readable(bytes) : { text: hex(bytes), isText: false })
+    if (next === undefined) setProblem(NOT_HEX)
+    else if (isHex && !next.isText) setProblem('These bytes are not UTF-8 text.')
+    else {
+      setProblem(undefined)
+      show(next)
+    }
+  }
   const save = async (): Promise<void> => {
-    const bytes = isHex ? fromHex(value) : new TextEncoder().encode(exact)
-    if (bytes === undefined) throw new Error('The value must be pairs of hexadecimal digits.')
+    if (bytes === undefined) throw new Error(NOT_HEX)
+    // A write replaces the TTL. Read what remains of it now, so that the time spent editing does not extend it.
+    const keepsTtl = name !== undefined && typedSeconds === undefined
+    const current = keepsTtl ? await connection.call<{ entry?: Entry }>('key', { key: name }) : undefined
     await connection.call('key-put', {
       key: name ?? toBase64(new TextEncoder().encode(key)),
       value: toBase64(bytes),
-      revision,
-      ...lifetime,
+      revision: stored?.revision ?? 0,
+      ttlMs: keepsTtl ? current?.entry?.ttlMs : ttlMs,
     })
   }
   /** The action that the button would perform, for the "copy as" commands. */
   const action = (): Action => {
     const named = name === undefined ? key : (decodeText(toBytes(name)) ?? toBytes(name))
     if (isSure) return { kind: 'delete', key: named }
-    const isSame = exact === stored && ttlMs === 0
-    const data = isHex ? fromHex(value) : exact
-    if (isSame || data === undefined) return { kind: 'get', key: named }
-    return { kind: 'put', key: named, value: data, ...lifetime }
+    if (bytes === undefined || (stored && !isEdited)) return { kind: 'get', key: named }
+    return { kind: 'put', key: named, value: isHex ? bytes : exact, ...(ttlMs && { ttlMs }) }
   }
   return (
-    <Dialog
-      title={name === undefined ? 'New key' : 'Key'}
-      close={() => close(false)}
-      isEdited={value !== (stored ?? '')}
-    >
+    <Dialog title={name === undefined ? 'New key' : 'Key'} close={() => close(false)} isEdited={isEdited}>
       <Problem text={problem} />
       <Form submit={() => run(save, 'Saved')}>
         <Field label="Key">
@@ -206,15 +226,27 @@ function KeyDialog({ name, close }: KeyDialogInit): JSX.Element {
           <input
             type="checkbox"
             checked={isHex}
-            onChange={({ currentTarget }) => setHex(currentTarget.checked)}
+            disabled={isLoading}
+            onChange={({ currentTarget }) => {
+              currentTarget.checked = isHex // stays as it is if the value cannot be converted
+              switchNotation()
+            }}
           />
           Edit as hexadecimal
         </label>
-        {canWrite && (
-          <Field label="TTL in seconds" hint="Leave empty for no expiry. Saving replaces the previous TTL.">
-            <Input type="number" min="0" step="any" value={seconds} change={setSeconds} />
-          </Field>
-        )}
+        <Field
+          label="TTL in seconds"
+          hint="Empty means no expiry. Unless you edit it, the TTL keeps running."
+        >
+          <Input
+            type="number"
+            min="0.001"
+            step="any"
+            readOnly={!canWrite || isLoading}
+            value={seconds}
+            change={setSeconds}
+          />
+        </Field>
         <div class="tools">
           {canWrite && (
             <button type="submit" class="main" disabled={isBusy || isLoading}>
@@ -243,7 +275,12 @@ function KeyDialog({ name, close }: KeyDialogInit): JSX.Element {
   )
 }
 
-function readable(bytes: Uint8Array): { readonly text: string; readonly isText: boolean } {
+interface Readable {
+  readonly text: string
+  readonly isText: boolean
+}
+
+function readable(bytes: Uint8Array): Readable {
   const text = decodeText(bytes)
   return text === undefined ? { text: hex(bytes), isText: false } : { text, isText: true }
 }

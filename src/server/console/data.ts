@@ -115,8 +115,9 @@ export const DATA_CALLS: ConsoleRoutes = {
     return { entries: shown, cursor: cursor && toBase64(cursor) }
   }),
   key: call(KEY, async ({ node, body, options }) => {
-    const entry = await node.storage.get(body.key, options)
-    return { entry: entry && toEntry(entry) }
+    // Only a listing has the remaining TTL. A key sorts first among those that begin with it.
+    const [entry] = (await node.storage.list({ ...options, prefix: body.key, limit: 1 })).entries
+    return { entry: entry && body.key.equals(entry.key) ? toEntry(entry) : undefined }
   }),
   'key-put': call(PUT, async ({ node, body: { key, value, revision, ...ttl }, options }) => {
     if (revision === undefined) {
@@ -232,8 +233,9 @@ export function toResult(
   }
 }
 
-function toEntry({ key, value, revision }: KvEntry, bytesMax = value.length): object {
-  return { key: toBase64(key), value: toBase64(value.subarray(0, bytesMax)), size: value.length, revision }
+function toEntry({ key, value, revision, ttlMs }: KvEntry, bytesMax = value.length): object {
+  const shown = toBase64(value.subarray(0, bytesMax))
+  return { key: toBase64(key), value: shown, size: value.length, revision, ttlMs }
 }
 
 /**
