@@ -8,7 +8,7 @@ import { useRows, useShared } from './state.tsx'
 import { withStrictNames } from './statements.ts'
 import { Text, textOfCell } from './values.tsx'
 
-interface Acting {
+export interface Acting {
   readonly user: ActingUser | undefined
   readonly actAs: (user: ActingUser | undefined) => void
 }
@@ -102,7 +102,7 @@ function UserDialog({ close }: { readonly close: () => void }): JSX.Element {
           <button type="button" onClick={close}>
             Close
           </button>
-          <a href="#/users">Choose from the app's users</a>
+          {!user && <a href="#/users">Choose from the app's users</a>}
         </div>
       </Form>
     </Dialog>

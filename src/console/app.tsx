@@ -4,7 +4,7 @@ import type { ComponentChildren, JSX } from 'preact'
 import { useCallback, useEffect, useMemo, useState } from 'preact/hooks'
 import type { Ability, ActingUser, Health, Session } from '../server/console/index.ts'
 import { Access } from './access.tsx'
-import { ActingContext } from './acting.tsx'
+import { ActAs, type Acting, ActingContext } from './acting.tsx'
 import { Activity } from './activity.tsx'
 import { Backups } from './backups.tsx'
 import { Changes } from './changes.tsx'
@@ -14,11 +14,12 @@ import { Keys } from './keys.tsx'
 import { Login } from './login.tsx'
 import { Namespaces } from './namespaces.tsx'
 import { Overview } from './overview.tsx'
-import { countText, Locked } from './parts.tsx'
+import { countText, Locked, Title } from './parts.tsx'
 import { Requests } from './requests.tsx'
 import { Rules } from './rules.tsx'
 import { Sql } from './sql.tsx'
 import { HealthContext, SharedContext, textOf, useAnswer, useHealth, useShared } from './state.tsx'
+import { forgetTabState, readStored, writeStored } from './stored.ts'
 import { Tables } from './tables.tsx'
 import { Topics } from './topics.tsx'
 import { Users } from './users.tsx'
@@ -29,6 +30,8 @@ interface ViewInit {
   readonly View: () => JSX.Element
   /** The ability that the view requires, and its description. */
   readonly needs?: readonly [Ability, string]
+  /** Whether the view applies an impersonated user's rules. Other views are closed while acting. @default false */
+  readonly canAct?: boolean
 }
 
 const READS = ['read', 'read this database'] as const
@@ -36,9 +39,9 @@ const ADMINISTERS = ['admin', 'administer this namespace'] as const
 
 const GROUPS: Readonly<Record<string, readonly ViewInit[]>> = {
   App: [
-    { path: 'tables', name: 'Tables', View: Tables, needs: READS },
-    { path: 'sql', name: 'SQL', View: Sql, needs: READS },
-    { path: 'rules', name: 'Row-level security', View: Rules, needs: READS },
+    { path: 'tables', name: 'Tables', View: Tables, needs: READS, canAct: true },
+    { path: 'sql', name: 'SQL', View: Sql, needs: READS, canAct: true },
+    { path: 'rules', name: 'Row-level security', View: Rules, needs: READS, canAct: true },
     { path: 'users', name: 'Users', View: Users, needs: ADMINISTERS },
     { path: 'requests', name: 'Failed requests', View: Requests, needs: ADMINISTERS },
     { path: 'deployments', name: 'Deployments', View: Deployments, needs: ADMINISTERS },
@@ -79,7 +82,7 @@ export function App(): JSX.Element {
   const enter = useCallback(async () => {
     try {
       const found = await connection.call<Session>('session')
-      connection.learn(found)
+      void connection.learn(found)
       connection.namespace = found.namespace
       remember(connection)
       setRefusal(undefined)
@@ -92,13 +95,12 @@ export function App(): JSX.Element {
   }, [connection])
 
   useEffect(() => {
-    connection.failover.onMoved = ({ id }) => {
-      say(`The node is not responding. Continuing with ${id}.`)
-      // Refresh the addresses, because the "copy as" commands must point at the current node.
-      connection.call<Session>('session').then(
-        (found) => setSession((known) => known && { ...known, places: found.places }),
-        () => {},
-      )
+    connection.failover.onMoved = async (member) => {
+      const found = await connection.callAt<Session>(member, 'session').catch(() => undefined)
+      if (found === undefined) return
+      say(`The node is not responding. Continuing with ${member.id}.`)
+      // The "copy as" commands must point at the current node.
+      setSession((known) => known && { ...known, places: found.places })
     }
     void enter()
   }, [connection, enter, say])
@@ -110,6 +112,8 @@ export function App(): JSX.Element {
     connection.credential = undefined
     connection.namespace = ''
     forget()
+    forgetTabState()
+    setMessage(undefined)
     setSession(undefined)
     setRefusal('')
   }
@@ -166,6 +170,13 @@ function Frame({
     addEventListener('hashchange', follow)
     return () => removeEventListener('hashchange', follow)
   }, [])
+  const acting = useActingState()
+  // A node that the page shows as up must be ready for a failover, without waiting for the periodic refresh.
+  const up = useHealth()?.data?.members.flatMap(({ id, version }) => (version === undefined ? [] : id))
+  useEffect(() => {
+    connection.watchMembers()
+    return () => connection.stopWatchingMembers()
+  }, [connection, up?.join()])
   const home = session.kind === 'key' ? 'tables' : 'overview'
   const view = VIEWS.find(({ path }) => path === (place || home)) ?? VIEWS[0]
   if (view === undefined) throw new Error('no views')
@@ -178,8 +189,8 @@ function Frame({
     connection.namespace = namespace
     await enter()
   }
-  const { View, needs } = view
-  const allowed = needs && session.may[needs[0]]
+  const isOffered = ({ canAct = false }: ViewInit): boolean => canAct || acting.user === undefined
+  const groups = Object.entries(GROUPS).filter(([, views]) => views.some(isOffered))
   return (
     <div class="frame">
       <button type="button" class="skip" onClick={() => document.getElementById('content')?.focus()}>
@@ -214,10 +225,10 @@ function Frame({
         </div>
       </header>
       <nav aria-label="Console">
-        {Object.entries(GROUPS).map(([group, views]) => (
+        {groups.map(([group, views]) => (
           <section key={group} aria-label={group}>
             <b>{group}</b>
-            {views.map(({ path, name }) => (
+            {views.filter(isOffered).map(({ path, name }) => (
               <a key={path} href={`#/${path}`} aria-current={path === view.path ? 'page' : undefined}>
                 {name}
               </a>
@@ -226,11 +237,27 @@ function Frame({
         ))}
       </nav>
       <main id="content" tabIndex={-1} key={session.namespace}>
-        <WithActing>
-          {needs && typeof allowed === 'string' ? <Locked what={needs[1]} reason={allowed} /> : <View />}
-        </WithActing>
+        <ActingContext.Provider value={acting}>
+          {isOffered(view) ? <Permitted {...view} /> : <ClosedWhileActing {...view} />}
+        </ActingContext.Provider>
       </main>
     </div>
+  )
+}
+
+function Permitted({ View, needs }: ViewInit): JSX.Element {
+  const { session } = useShared()
+  const allowed = needs && session.may[needs[0]]
+  return needs && typeof allowed === 'string' ? <Locked what={needs[1]} reason={allowed} /> : <View />
+}
+
+function ClosedWhileActing({ name }: ViewInit): JSX.Element {
+  return (
+    <>
+      <Title text={name} />
+      <ActAs />
+      <Locked what="use this page while you act as a user" reason="It would run with your own rights" />
+    </>
   )
 }
 
@@ -254,18 +281,19 @@ function Pulse({ isDetailed }: { readonly isDetailed: boolean }): JSX.Element {
 }
 
 /**
- * Provides the impersonated user to child components. Impersonation survives a reload, like the login. Otherwise, a
+ * The impersonated user of the current namespace. Impersonation survives a reload, like the login. Otherwise, a
  * statement meant as a dry run would be applied for real after a reload.
  */
-function WithActing({ children }: { readonly children: ComponentChildren }): JSX.Element {
+function useActingState(): Acting {
   const { connection, session } = useShared()
-  const [user, setUser] = useState(() => new Map(remembered().acting).get(session.namespace))
-  const actAs = (next: ActingUser | undefined): void => {
-    const others = remembered().acting?.filter(([namespace]) => namespace !== session.namespace) ?? []
-    remember(connection, next ? [...others, [session.namespace, next]] : others)
-    setUser(next)
+  const [users, setUsers] = useState(() => remembered().acting ?? [])
+  const actAs = (user: ActingUser | undefined): void => {
+    const others = users.filter(([namespace]) => namespace !== session.namespace)
+    const next = user ? [...others, [session.namespace, user] as const] : others
+    remember(connection, next)
+    setUsers(next)
   }
-  return <ActingContext.Provider value={{ user, actAs }}>{children}</ActingContext.Provider>
+  return { user: new Map(users).get(session.namespace), actAs }
 }
 
 function headlineOf({ members, state, summary, findings }: Health): string {
@@ -293,25 +321,13 @@ type Remembered = Partial<Pick<Connection, 'credential' | 'refresh' | 'namespace
 }
 
 function remembered(): Remembered {
-  try {
-    return JSON.parse(sessionStorage.getItem(LOGIN_KEY) ?? '{}') as Remembered
-  } catch {
-    return {}
-  }
+  return readStored('sessionStorage', LOGIN_KEY) ?? {}
 }
 
 function remember({ credential, refresh, namespace }: Connection, acting = remembered().acting): void {
-  try {
-    sessionStorage.setItem(LOGIN_KEY, JSON.stringify({ credential, refresh, namespace, acting }))
-  } catch {
-    // Some browsers deny access to web storage.
-  }
+  writeStored('sessionStorage', LOGIN_KEY, { credential, refresh, namespace, acting })
 }
 
 function forget(): void {
-  try {
-    sessionStorage.removeItem(LOGIN_KEY)
-  } catch {
-    // Some browsers deny access to web storage.
-  }
+  writeStored('sessionStorage', LOGIN_KEY, undefined)
 }

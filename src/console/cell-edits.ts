@@ -30,7 +30,7 @@ export interface CellEdits {
 
 /** `onSaved` gets the row as stored, or undefined if the rows must be read again. */
 export function useCellEdits(table: Table, onSaved: (row: SheetRow | undefined) => void): CellEdits {
-  const { say } = useShared()
+  const { connection, session, say } = useShared()
   const { save } = useRowChanges(table)
   const [unsaved, setUnsaved] = useState<readonly Edit[]>([])
   const queue = useRef(Promise.resolve())
@@ -49,6 +49,8 @@ export function useCellEdits(table: Table, onSaved: (row: SheetRow | undefined) 
     const seen: Cell = row.cells[at] ?? null
     const to = cellOfText(text, column, seen)
     if (to === seen) return { kind: 'done' }
+    if (connection.namespace !== session.namespace)
+      return { kind: 'error', message: `Not saved, because you left ${session.namespace} first.` }
     const known = latest(row)
     const outcome = await save({ ...known, cells: known.cells.with(at, seen) }, [{ column: column.name, to }])
     if (outcome.kind === 'done') {
@@ -61,8 +63,12 @@ export function useCellEdits(table: Table, onSaved: (row: SheetRow | undefined) 
   }
   function commit(edit: Edit): void {
     replace(edit, edit)
+    // Makes the browser ask before a reload drops the edit.
+    const hold = (event: Event): void => event.preventDefault()
+    addEventListener('beforeunload', hold)
     queue.current = queue.current.then(async () => {
       const outcome = await write(edit).catch((error): Outcome => ({ kind: 'error', message: textOf(error) }))
+      removeEventListener('beforeunload', hold)
       if (outcome.kind === 'done') replace(edit)
       else if (!isClosed()) replace(edit, { ...edit, outcome })
       else if (outcome.kind === 'error') say(`${table.name}.${edit.column.name}: ${outcome.message}`, true)

@@ -5,13 +5,16 @@
 
 import { AttemptFailure, Failover, randomRequestId } from '../base/index.ts'
 import type { Failure, Session } from '../server/console/index.ts'
+import { MemberWindows } from './member-windows.ts'
 
-/** Timeout after which a node is considered dead. Does not apply to `slow` calls. */
+/** Timeout after which a node is considered dead. For `slow` calls, it applies to the probes instead. */
 const QUICK_MS = 8_000
+const PROBE_PAUSE_MS = 2_000
 /** A stream that is silent for this long is considered dead. Healthy streams send data at least every five seconds. */
 const SILENT_MS = 12_000
 const ROUNDS = { count: 12, pauseMs: 400 }
-const GREETING_MS = 30_000
+/** The pause between refreshes of the members. It starts short, because a new node may not be ready yet, and doubles. */
+const REFRESH_MS = { first: 500, most: 30_000 }
 const SILENT = 'CALL_TIMEOUT'
 /** The code of errors that come from the HTTP layer rather than from a service. */
 const UNREADABLE = 'REQUEST_INVALID'
@@ -46,11 +49,13 @@ export function mayBeApplied(error: unknown): boolean {
 
 interface CallOptions {
   readonly signal?: AbortSignal | undefined
-  /** Disables the timeout. @default false */
+  /** Lets the call take any time, as long as its node responds to probes. @default false */
   readonly slow?: boolean
   /** Disables retries, for calls that are not idempotent. @default false */
   readonly once?: boolean
 }
+
+type Fields = Readonly<Record<string, string>>
 
 class NodeLost extends Error {}
 
@@ -64,33 +69,38 @@ export class Connection {
   namespace = ''
   /** Chooses the member to call, starting with the one that served the page. */
   readonly failover = new Failover<Member>([{ id: '', url: servedFrom(location) }])
+  readonly #windows = new MemberWindows(this.member.url)
   #renewing: Promise<void> | undefined
-  #greeting: ReturnType<typeof setTimeout> | undefined
+  #refreshTimer: ReturnType<typeof setTimeout> | undefined
 
   get member(): Member {
     return this.failover.current
   }
 
-  learn({ node, nodes }: Session): void {
-    const { url } = this.member
-    const others = nodes.filter((one) => one.id !== node && one.url !== url)
-    this.failover.nodes = [{ id: node, url }, ...others]
-    void this.#greet()
+  /** Takes the list of members from a session that the current member has described. */
+  async learn({ node, nodes }: Session): Promise<void> {
+    const { member } = this
+    const others = nodes.filter((one) => one.id !== node && one.url !== member.url)
+    this.failover.nodes = [member.id === node ? member : { id: node, url: member.url }, ...others]
+    await this.#windows.allow(others.map(({ url }) => url))
+    // A member accepts the page's origin only if it knows the address of the node that served the page, which it can
+    // learn only while that node is alive. Each call makes it refresh its addresses, which it loses on restart.
+    await Promise.allSettled(others.map((one) => this.callAt(one, 'session')))
   }
 
-  /**
-   * Calls each member periodically, so that it will accept this page after a failover. A member accepts the page's
-   * origin only if it knows the address of the node that served the page, which it can learn only while that node is
-   * alive. Each call makes the member refresh its list of addresses, which it loses on restart.
-   */
-  async #greet(): Promise<void> {
-    clearTimeout(this.#greeting)
-    const { url } = this.member
-    const others = this.failover.nodes.filter((one) => one.url !== url)
-    await Promise.allSettled(
-      others.map((one) => this.#post(one, 'session', '{}', randomRequestId(), AbortSignal.timeout(QUICK_MS))),
-    )
-    this.#greeting = setTimeout(() => void this.#greet(), GREETING_MS)
+  /** Learns of members that have joined or left, after a pause and then periodically. */
+  watchMembers(pauseMs = REFRESH_MS.first): void {
+    clearTimeout(this.#refreshTimer)
+    this.#refreshTimer = setTimeout(async () => {
+      this.watchMembers(Math.min(2 * pauseMs, REFRESH_MS.most))
+      const { member } = this
+      const session = await this.callAt<Session>(member, 'session').catch(() => undefined)
+      if (session !== undefined && member === this.member) await this.learn(session)
+    }, pauseMs)
+  }
+
+  stopWatchingMembers(): void {
+    clearTimeout(this.#refreshTimer)
   }
 
   /** All members, starting with the one currently in use. */
@@ -107,7 +117,7 @@ export class Connection {
     signal?: AbortSignal,
   ): Promise<Answer> {
     const limit = joined(signal, AbortSignal.timeout(QUICK_MS))
-    const response = await this.#post(member, name, JSON.stringify(body), randomRequestId(), limit)
+    const response = await this.#post(member, name, JSON.stringify(body), this.#newCall(), limit)
     return (await response.json()) as Answer
   }
 
@@ -121,10 +131,10 @@ export class Connection {
     // Make a cheap call first, which triggers a failover if the current node does not respond.
     await this.call('session', {}, { signal })
     return await new Promise((resolve, reject) => {
-      const request = new XMLHttpRequest()
+      const request = new (this.#windows.for(this.member.url).XMLHttpRequest)()
       request.open('POST', `${this.member.url}/console/api/${name}`)
       for (const [header, value] of Object.entries(
-        this.#headers(randomRequestId(), 'application/octet-stream'),
+        this.#headers(this.#newCall(), 'application/octet-stream'),
       ))
         request.setRequestHeader(header, value)
       request.upload.onprogress = ({ loaded }) => progress(loaded)
@@ -143,17 +153,19 @@ export class Connection {
   }
 
   async call<Answer>(name: string, body: object = {}, options: CallOptions = {}): Promise<Answer> {
-    const response = await this.#send(name, JSON.stringify(body), options)
-    return (await response.json().catch((error) => {
-      options.signal?.throwIfAborted()
+    const text = await this.#send(name, JSON.stringify(body), options, (response) => response.text())
+    try {
+      return JSON.parse(text) as Answer
+    } catch (error) {
       if (READS.has(name)) throw error
       throw new CallFailed({ error: 'the connection was lost', code: SILENT, outcome: 'unknown' })
-    })) as Answer
+    }
   }
 
   /** Returns a streaming response. There is no failover mid-stream: the reader is responsible for resuming. */
   async open(name: string, body: object | Blob = {}, signal?: AbortSignal): Promise<Response> {
-    return await this.#send(name, body instanceof Blob ? body : JSON.stringify(body), { signal, slow: true })
+    const sent = body instanceof Blob ? body : JSON.stringify(body)
+    return await this.#send(name, sent, { signal, slow: true }, async (response) => response)
   }
 
   /**
@@ -191,20 +203,23 @@ export class Connection {
     }
   }
 
-  async #send(
+  async #send<Result>(
     name: string,
     body: string | Blob,
     { signal, slow = false, once = false }: CallOptions,
-  ): Promise<Response> {
-    const id = randomRequestId()
+    read: (response: Response) => Promise<Result>,
+  ): Promise<Result> {
+    const call = this.#newCall()
+    let timeouts = 0
     return await this.failover.send({
       kind: READS.has(name) ? 'read' : once ? 'unkeyed-write' : 'keyed-write',
       rounds: ROUNDS,
       attempt: async (member) => {
         signal?.throwIfAborted()
-        const limit = slow ? signal : joined(signal, AbortSignal.timeout(QUICK_MS))
+        const probes = slow ? this.#probe(member) : undefined
+        const silence = probes?.silence ?? AbortSignal.timeout(QUICK_MS)
         try {
-          return await this.#post(member, name, body, id, limit)
+          return await read(await this.#post(member, name, body, call, joined(signal, silence)))
         } catch (cause) {
           signal?.throwIfAborted()
           const outcome = 'not-applied'
@@ -212,19 +227,46 @@ export class Connection {
             throw new AttemptFailure('', { outcome, retryAt: 'same-node' })
           if (cause instanceof CallFailed)
             throw new AttemptFailure('', { outcome, retryAt: 'nowhere', cause })
-          const retryAt = once ? 'nowhere' : 'next-node'
+          // Timeouts get only one round, because all rounds would take minutes.
+          const isLast = once || (silence.aborted && ++timeouts >= this.failover.nodes.length)
+          const retryAt = isLast ? 'nowhere' : 'next-node'
           if (cause instanceof NodeLost) throw new AttemptFailure(`: ${cause.message}`, { outcome, retryAt })
           // The outcome is unknown, because browsers do not report whether the request was sent.
           throw new AttemptFailure('', { outcome: 'unknown', retryAt })
+        } finally {
+          probes?.stop()
         }
       },
       giveUp: ({ message, cause }, isInDoubt) => {
+        const outcome = isInDoubt ? 'unknown' : 'not-applied'
         if (!(cause instanceof CallFailed))
-          return new CallFailed({ error: `no node responds${message}`, code: SILENT, outcome: 'unknown' })
+          return new CallFailed({ error: `no node responds${message}`, code: SILENT, outcome })
         if (!isInDoubt || cause.outcome !== 'not-applied') return cause
         return new CallFailed({ error: cause.message, code: cause.code, outcome: 'unknown' })
       },
     })
+  }
+
+  /** Tells a frozen node, whose connections stay open, from one that is busy with a long call. */
+  #probe({ url }: Member): { readonly silence: AbortSignal; readonly stop: () => void } {
+    const silent = new AbortController()
+    let isStopped = false
+    const probe = async (): Promise<void> => {
+      // Every version serves this file, without waiting for other nodes.
+      const init = { method: 'HEAD', credentials: 'omit', signal: AbortSignal.timeout(QUICK_MS) } as const
+      const { fetch } = this.#windows.for(url)
+      await fetch(`${url}/console/highlighter.js`, init).catch(() => {})
+      if (isStopped) return
+      // Only a timeout counts: a node that is shutting down refuses connections, but may still finish the call.
+      if (init.signal.aborted) silent.abort()
+      else timer = setTimeout(probe, PROBE_PAUSE_MS)
+    }
+    let timer = setTimeout(probe, PROBE_PAUSE_MS)
+    const stop = (): void => {
+      isStopped = true
+      clearTimeout(timer)
+    }
+    return { silence: silent.signal, stop }
   }
 
   /** Refreshes the access token if its expiry caused the error. Returns whether there is a new token. */
@@ -247,11 +289,15 @@ export class Connection {
     return this.credential !== credential
   }
 
-  #headers(id: string, type: string): Record<string, string> {
+  /** The headers that stay the same in every attempt, even if the user switches to another namespace meanwhile. */
+  #newCall(): Fields {
+    return { 'idempotency-key': randomRequestId(), 'x-namespace': this.namespace }
+  }
+
+  #headers(call: Fields, type: string): Fields {
     return {
+      ...call,
       'content-type': type,
-      'idempotency-key': id,
-      'x-namespace': this.namespace,
       ...(this.credential !== undefined && { authorization: this.credential }),
     }
   }
@@ -260,15 +306,18 @@ export class Connection {
     member: Member,
     name: string,
     body: string | Blob,
-    id: string,
+    call: Fields,
     signal?: AbortSignal,
   ): Promise<Response> {
-    const response = await fetch(`${member.url}/console/api/${name}`, {
+    const response = await this.#windows.for(member.url).fetch(`${member.url}/console/api/${name}`, {
       method: 'POST',
       body,
       credentials: 'omit',
       cache: 'no-store',
-      headers: this.#headers(id, typeof body === 'string' ? 'application/json' : 'application/octet-stream'),
+      headers: this.#headers(
+        call,
+        typeof body === 'string' ? 'application/json' : 'application/octet-stream',
+      ),
       ...(signal && { signal }),
     })
     if (response.ok) return response

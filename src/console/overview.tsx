@@ -33,9 +33,9 @@ function Members(): JSX.Element {
       <Problem text={error} />
       {data === undefined && error === undefined && <p class="summary quiet">Loading…</p>}
       {data && (
-        <>
+        <div class={error && 'stale'}>
           <p class="summary" data-state={data.state}>
-            {data.summary}
+            {error === undefined ? data.summary : 'The state of the cluster is unknown. Last known:'}
           </p>
           {data.findings.length > 0 && (
             <ul class="findings">
@@ -68,7 +68,7 @@ function Members(): JSX.Element {
             ))}
           </Listing>
           {data.features && <p class="quiet">{data.features}</p>}
-        </>
+        </div>
       )}
     </>
   )

@@ -61,7 +61,10 @@ interface Answer<T> {
   readonly reload: () => void
 }
 
-/** Fetches a call's result, and refetches when `body` changes and every `everyMs`. Keeps the last result meanwhile. */
+/**
+ * Fetches a call's result, and refetches when `body` changes and every `everyMs`. Keeps the last result meanwhile. After
+ * a failure, the error says how old that result is.
+ */
 export function useAnswer<T>(name: string, body: object = {}, everyMs?: number): Answer<T> {
   const { connection } = useShared()
   const [state, setState] = useState<Omit<Answer<T>, 'reload'>>({
@@ -70,15 +73,19 @@ export function useAnswer<T>(name: string, body: object = {}, everyMs?: number):
     isLoading: true,
   })
   const [turn, setTurn] = useState(0)
+  const updated = useRef<Date>(undefined)
   const asked = JSON.stringify(body)
   useEffect(() => {
     setState(({ data }) => ({ data, error: undefined, isLoading: true }))
     return repeat(everyMs, async (signal) => {
       try {
         const data = await connection.call<T>(name, JSON.parse(asked), { signal })
-        if (!signal.aborted) setState({ data, error: undefined, isLoading: false })
+        if (signal.aborted) return
+        updated.current = new Date()
+        setState({ data, error: undefined, isLoading: false })
       } catch (error) {
-        if (!signal.aborted) setState(({ data }) => ({ data, error: textOf(error), isLoading: false }))
+        const age = updated.current ? `; last updated ${updated.current.toLocaleString()}` : ''
+        if (!signal.aborted) setState(({ data }) => ({ data, error: textOf(error) + age, isLoading: false }))
       }
     })
   }, [connection, name, asked, everyMs, turn])

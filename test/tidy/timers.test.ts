@@ -34,7 +34,7 @@ const INTERNAL = {
   'p2p/raft/raft-transport': ['this.#timings.connectTimeoutMs'],
   'p2p/raft/snapshot-sender': ['init.openTimeoutMs'],
   'server/client-protocol/delivery-pacer': ['Math.max(INTERVAL_MS, this.#servedBefore * DELIVERY_MS)'],
-  'console/connection': ['ms'],
+  'console/connection': ['ms', 'pauseMs'],
   'server/http/half-close': ['delayMs'],
   'services/imports/load-steps': ['delayMs'],
   'services/queue/queued-writes': ['drainMs / 2', 'drainMs'],

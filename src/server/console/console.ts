@@ -12,6 +12,7 @@ import {
   BodyRefused,
   emptyReply,
   errorReply,
+  escapeHtml,
   HttpError,
   type HttpHost,
   type HttpPart,
@@ -30,6 +31,7 @@ import { ACCESS_CALLS, SESSION_CALLS } from './session.ts'
 
 const PATH = '/console'
 const API = `${PATH}/api/`
+const MEMBERS = `${PATH}/members`
 const HIGHLIGHTER = `${PATH}/highlighter.js`
 const HIGHLIGHTER_HEADERS = {
   'content-type': 'text/javascript; charset=utf-8',
@@ -99,7 +101,7 @@ class Console implements HttpPart {
     request.route = PATH
     const [path = ''] = request.url.split('?', 1)
     if (path === PATH) return emptyReply(308, { location: 'console/' }) // relative: a proxy may add a path prefix
-    if (path === `${PATH}/` || path === HIGHLIGHTER) return await this.#file(path, request)
+    if ([`${PATH}/`, HIGHLIGHTER, MEMBERS].includes(path)) return await this.#file(path, request)
     const handler = path.startsWith(API) ? CALLS.get(path.slice(API.length)) : undefined
     if (handler === undefined) return errorReply(404, 'the console has no such page')
     const permitted = await this.#corsHeaders(request.headers, host, remoteAddress)
@@ -120,11 +122,14 @@ class Console implements HttpPart {
     if (path === HIGHLIGHTER) return fileReply(page.highlighter, headers, HIGHLIGHTER_HEADERS)
     await this.#refreshMembers()
     const members = this.#state.members.for({ host: headers.host, isGateway: this.#state.isGateway })
+    const urls = members.map(({ url }) => url).join(' ')
+    if (path === MEMBERS) return membersFrame(urls)
     const secured = pageHeaders([
       `script-src ${page.scriptSource}`,
       `style-src ${page.styleSource}`,
       'img-src data:', // wallet icons and image previews
-      `connect-src 'self' ${members.map(({ url }) => url).join(' ')}`,
+      `connect-src 'self' ${urls}`,
+      "frame-src 'self'",
       "form-action 'none'",
     ])
     return { ...fileReply(page.html, headers, secured), type: 'html' }
@@ -203,6 +208,21 @@ class Console implements HttpPart {
       if (error instanceof BodyRefused) throw error
       return failureReply(error)
     }
+  }
+}
+
+/** The frame through which an open page calls members that joined later. See member-windows.ts in src/console. */
+function membersFrame(urls: string): HttpReply {
+  const headers = {
+    ...pageHeaders([]),
+    'content-security-policy': `default-src 'none'; connect-src ${urls}; frame-ancestors 'self'`,
+    'x-frame-options': 'SAMEORIGIN',
+  }
+  return {
+    status: 200,
+    type: 'html',
+    body: `<!doctype html><p id="members">${escapeHtml(urls)}</p>`,
+    headers,
   }
 }
 

@@ -22,9 +22,10 @@ const NAMESPACE = z.object({ name: z.string(), changes: z.record(z.string(), z.n
 const BACKUP = z.object({ format: z.enum(['binary', 'sql']) })
 
 export const OPERATION_CALLS: ConsoleRoutes = {
-  health: call(undefined, async ({ node, caller, options: { signal, principal } }) => {
+  health: call(undefined, async ({ node, caller, state, options: { signal, principal } }) => {
     check(caller, 'status')
     const health = describeHealth(await node.cluster.checkups({ signal, principal }))
+    state.members.expect(health.members.flatMap(({ id, version }) => (version === undefined ? [] : id)))
     const { ready, featureLevel } = node.cluster
     // Omit the feature level until this node has caught up, because it may be stale.
     if (!ready || featureLevel === undefined) return health

@@ -60,6 +60,11 @@ export class MemberAddresses {
     await this.#refreshing
   }
 
+  /** Makes the next refresh ask the members, if one of these is new. */
+  expect(ids: readonly string[]): void {
+    if (ids.some((id) => !this.#places.has(id))) this.#refreshedMs = Number.NEGATIVE_INFINITY
+  }
+
   async #fetchAddresses(cluster: ClusterService): Promise<void> {
     const nodes = await cluster.nodes()
     this.#refreshedMs = performance.now()
