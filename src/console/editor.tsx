@@ -57,6 +57,7 @@ export function Editor({ area, text, change, run, tables }: EditorInit): JSX.Ele
         ref={area}
         aria-label="SQL"
         aria-describedby="keys"
+        placeholder="For example: SELECT name, sql FROM sqlite_schema"
         rows={Math.min(16, Math.max(5, text.split('\n').length + 1))}
         value={text}
         onInput={({ currentTarget }) => {

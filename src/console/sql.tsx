@@ -12,6 +12,7 @@ import { Dialog, msText, Problem, Title } from './parts.tsx'
 import { type Risk, RiskyWrites } from './risky-writes.ts'
 import { textOf, useIsClosed, useProblem, useSchema, useShared } from './state.tsx'
 import { batchOf, splitStatements } from './statements.ts'
+import { readStored, useOwnKey, useTabState, writeStored } from './stored.ts'
 import type { Table } from './table-sql.ts'
 import { Text } from './values.tsx'
 
@@ -26,15 +27,15 @@ const LEVELS: Readonly<Record<Level, string>> = {
 /** The keep-alive interval of an open transaction. Well below the node's idle transaction timeout. */
 const KEEP_ALIVE_MS = 10_000
 const NO_TABLES: readonly Table[] = []
-const EXAMPLE = 'SELECT name, sql FROM sqlite_schema'
 /** Outlives the page, so that a tried write is recognized when it is pasted later. */
 const riskyWrites = new RiskyWrites()
 
 export function Sql(): JSX.Element {
   const { connection, session, say } = useShared()
-  const [text, setText] = useState(() => readHistory()[0] ?? EXAMPLE)
+  const [text = '', setText] = useTabState<string>('draft')
   const [level, setLevel] = useState<Level>('linearizable')
-  const [history, setHistory] = useState(readHistory)
+  const historyKey = useOwnKey('statements')
+  const [history, setHistory] = useState(() => readHistory(historyKey))
   const { tables = NO_TABLES, reload } = useSchema()
   const { user } = useActing()
   const [answer, setAnswer] = useState<{
@@ -88,10 +89,10 @@ export function Sql(): JSX.Element {
     const ended = new AbortController()
     setRunning(ended)
     setProblem(undefined)
-    // The history prefills the editor in other tabs and logins, where a tried or explained write would run for real.
+    // Other tabs share the history, and there a tried or explained write would run for real.
     const isEndButton = open.current !== undefined && /^(?:Commit|Rollback)$/.test(source)
     if (!isEndButton && ((!user && prefix === '') || statements.every(isRead)))
-      setHistory(addToHistory(source))
+      setHistory(addToHistory(historyKey, source))
     try {
       const sent = statements.map((sql) => prefix + sql)
       const isWhole = batch.transaction && prefix === '' && !isInteractive
@@ -166,7 +167,7 @@ export function Sql(): JSX.Element {
             value=""
             onChange={({ currentTarget }) => {
               if (currentTarget.value === 'clear') {
-                writeHistory([])
+                writeStored('localStorage', historyKey, undefined)
                 setHistory([])
               } else setText(history[Number(currentTarget.value)] ?? text)
             }}
@@ -342,29 +343,16 @@ function Plan({ rows }: { readonly rows: Extract<Result, { kind: 'rows' }>['rows
   )
 }
 
-const HISTORY_KEY = 'debros statements'
 const HISTORY_MAX = 100
 const HISTORY_CHARS_MAX = 20_000
 
-/** The statements that were run, newest first. They are only stored in this browser. */
-function readHistory(): readonly string[] {
-  try {
-    return JSON.parse(localStorage.getItem(HISTORY_KEY) ?? '[]') as string[]
-  } catch {
-    return []
-  }
+/** The statements that this login has run, newest first. They are only stored in this browser. */
+function readHistory(key: string): readonly string[] {
+  return readStored('localStorage', key) ?? []
 }
 
-function addToHistory(text: string): readonly string[] {
-  const all = [text, ...readHistory().filter((one) => one !== text)].slice(0, HISTORY_MAX)
-  writeHistory(text.length > HISTORY_CHARS_MAX ? all.slice(1) : all)
+function addToHistory(key: string, text: string): readonly string[] {
+  const all = [text, ...readHistory(key).filter((one) => one !== text)].slice(0, HISTORY_MAX)
+  writeStored('localStorage', key, text.length > HISTORY_CHARS_MAX ? all.slice(1) : all)
   return all
-}
-
-function writeHistory(all: readonly string[]): void {
-  try {
-    localStorage.setItem(HISTORY_KEY, JSON.stringify(all))
-  } catch {
-    // Some browsers deny access to web storage.
-  }
 }

@@ -125,7 +125,10 @@ for (const one of SCREENS)
       await shows(/1 row changed.*The rule for insert on teams\s+owner = caller\(\).*Rolled back/s)
       await inspect('denial')
       await open('sql')
-      expect(await field('SQL').inputValue()).not.toContain('DELETE')
+      // The draft is kept, but neither it nor the history lets the tried write run for real without a question.
+      await press('Run')
+      await shows('You only tried this')
+      expect(await page.evaluate('JSON.stringify(localStorage)')).not.toContain('DELETE')
       expect(await board.sql("SELECT status FROM tasks WHERE team = 'office'")).toEqual([['done']])
     })
 

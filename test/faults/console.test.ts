@@ -139,9 +139,9 @@ test('console - a page from one gateway continues at another', async () => {
   const page = await open('overview', gateways[0])
   await loseNode()
   await page.getByRole('link', { name: 'SQL' }).click()
-  await page.locator('.sql-keyword').first().waitFor() // another member has served the highlighter
   const editor = page.getByRole('textbox', { name: 'SQL' })
   await editor.fill(`SELECT 'still ' || 'here'`)
+  await page.locator('.sql-keyword').first().waitFor() // another member has served the highlighter
   await editor.press('Control+Enter')
   await page.getByRole('cell', { name: 'still here' }).waitFor()
   await page.getByText(/Continuing with node[23]/).waitFor({ state: 'attached' })
@@ -449,6 +449,7 @@ test('console - keys are issued, used and revoked, and it shows by whom', async 
   await page.getByRole('button', { name: 'Confirm revoke' }).click()
   await page.getByRole('listitem').filter({ hasText: 'key revoked' }).waitFor()
   await limited.getByRole('link', { name: 'SQL' }).click()
+  await limited.getByRole('textbox', { name: 'SQL' }).fill('SELECT 1')
   await limited.getByRole('button', { name: 'Run' }).click()
   await limited
     .getByRole('alert')
@@ -539,6 +540,7 @@ test('console - a wallet logs in, and has the rights that its namespace gives it
   await page.getByRole('button', { name: 'Log in' }).click()
   await page.getByRole('button', { name: 'Test wallet' }).click()
   await page.getByRole('button', { name: 'Log out' }).waitFor()
+  await page.getByRole('textbox', { name: 'SQL' }).fill('SELECT 1')
   await page.getByRole('button', { name: 'Run' }).click()
   await page.getByText(/served by/).waitFor()
   // A token is valid for minutes. After that, the page gets a new one.
