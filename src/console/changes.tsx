@@ -7,6 +7,7 @@ import { StreamReleased } from './connection.ts'
 import { CopyAs } from './copy-as.tsx'
 import { Title, timeText } from './parts.tsx'
 import { repeat, textOf, useShared } from './state.tsx'
+import { useTabState } from './stored.ts'
 import { readSchema, type Table } from './table-sql.ts'
 import { Text, textOfCell, Value } from './values.tsx'
 
@@ -26,14 +27,20 @@ export function Changes(): JSX.Element {
   /** The starting cursor. Setting a new object resubscribes, even with the same cursor. */
   const [start, setStart] = useState<{ readonly from: string | undefined }>({ from: undefined })
   const count = useRef(0)
+  /** The earliest point that this tab can go back to. Only an event of the feed provides a cursor. */
+  const [first, setFirst] = useTabState<{ readonly cursor: string; readonly timeMs: number }>('changes')
 
   useEffect(() => {
     readSchema(connection).then(setTables, () => {})
   }, [connection])
   useEffect(() => {
     let cursor = start.from
+    let hasFirst = first !== undefined
     const take = (event: ChangeEvent): void => {
       setProblem('')
+      // A replay cannot get past a reset.
+      if (!hasFirst || event.type === 'reset') setFirst({ cursor: event.cursor, timeMs: Date.now() })
+      hasFirst = true
       const line = { ...event, number: ++count.current, before: cursor }
       cursor = event.cursor
       // Skip `live` events, which an idle feed sends periodically.
@@ -51,6 +58,10 @@ export function Changes(): JSX.Element {
   }, [connection, table, start])
 
   const shown = held ?? lines
+  const rewind = (from: string | undefined): void => {
+    setHeld(undefined)
+    setStart({ from })
+  }
   return (
     <>
       <Title text="Changes">
@@ -81,16 +92,21 @@ export function Changes(): JSX.Element {
       )}
       <ol class="log changes" aria-label="Changes">
         {shown.slice(0, SHOWN).map((line) => (
-          <Entry
-            key={line.number}
-            line={line}
-            rewind={() => {
-              setHeld(undefined)
-              setStart({ from: line.before })
-            }}
-          />
+          <Entry key={line.number} line={line} rewind={() => rewind(line.before)} />
         ))}
       </ol>
+      {first && (
+        <>
+          <button type="button" onClick={() => rewind(first.cursor)}>
+            Replay since {timeText(first.timeMs)}
+          </button>
+          <p class="quiet">
+            Earlier writes cannot be shown: a change feed begins when you first open this page, and the
+            cluster records changes only until 15 minutes after the last subscriber leaves. For older data,
+            see <a href="#/backup">point-in-time recovery</a>.
+          </p>
+        </>
+      )}
     </>
   )
 }
