@@ -5,6 +5,7 @@ import { useState } from 'preact/hooks'
 // Import rights.ts directly, because the other modules in api/access do not run in a browser.
 import { RIGHT_TABLE, RIGHTS } from '../api/access/rights.ts'
 import type { Access as Answer } from '../server/console/index.ts'
+import { ConfirmButton } from './confirm.tsx'
 import { CopyAs, CopyMenu, copyText } from './copy-as.tsx'
 import { Dialog, Field, Form, Input, Listing, Problem, Title, timeText } from './parts.tsx'
 import { useAction, useAnswer, useIsClosed, useOpened, useProblem, useShared } from './state.tsx'
@@ -22,18 +23,10 @@ export function Access(): JSX.Element {
   const { connection, session, say } = useShared()
   const { data, error, reload } = useAnswer<Answer>('access', {}, 10_000)
   const [opened, setOpened] = useOpened<'key' | 'wallet'>()
-  const [sure, setSure] = useState<string>()
-  const [isBusy, act] = useAction()
-  const revoke = (id: string): void => {
-    if (sure !== id) {
-      setSure(id)
-      return
-    }
-    act(async () => {
-      await connection.call('key-revoke', { id })
-      say('The API key was revoked, including on open connections')
-      reload()
-    })
+  const revoke = async (id: string): Promise<void> => {
+    await connection.call('key-revoke', { id })
+    say('The API key was revoked, including on open connections')
+    reload()
   }
   const close = (isChanged: boolean): void => {
     setOpened(undefined)
@@ -76,14 +69,16 @@ export function Access(): JSX.Element {
                 <td>
                   {!isOver && (
                     <span class="actions">
-                      <button
-                        type="button"
+                      <ConfirmButton
                         class="plain danger"
-                        disabled={isBusy}
-                        onClick={() => revoke(key.id)}
+                        question={{
+                          title: `Revoke the API key ${key.name || key.id}?`,
+                          label: 'Confirm revoke',
+                          run: () => revoke(key.id),
+                        }}
                       >
-                        {sure === key.id ? 'Confirm revoke' : 'Revoke'}
-                      </button>
+                        Revoke
+                      </ConfirmButton>
                       <CopyMenu about={`revoke ${key.id}`} what={{ kind: 'revoke', id: key.id }} />
                     </span>
                   )}

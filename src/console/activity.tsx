@@ -2,9 +2,10 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import type { NodeActivity } from '../server/console/index.ts'
+import { ConfirmButton } from './confirm.tsx'
 import { CopyAs, CopyMenu } from './copy-as.tsx'
 import { Listing, msText, Problem, Title, timeText } from './parts.tsx'
-import { type OfNode, useAction, useAllNodes, useShared } from './state.tsx'
+import { type OfNode, useAllNodes, useShared } from './state.tsx'
 import { Text } from './values.tsx'
 
 /** The minimum duration for a write to be listed as running. Shorter writes would be over before the page showed them. */
@@ -136,7 +137,6 @@ function End({
   readonly node: OfNode<unknown>
 }): JSX.Element {
   const { connection, say } = useShared()
-  const [isBusy, act] = useAction()
   const kind = `end-${what}` as const
   const end = async (): Promise<void> => {
     await connection.callAt(member, kind, { id })
@@ -144,9 +144,12 @@ function End({
   }
   return (
     <span class="actions">
-      <button type="button" class="plain danger" disabled={isBusy} onClick={() => act(end)}>
+      <ConfirmButton
+        class="plain danger"
+        question={{ title: `Terminate this ${what} on ${member.id}?`, label: 'Confirm terminate', run: end }}
+      >
         Terminate
-      </button>
+      </ConfirmButton>
       <CopyMenu about={`end ${what} ${id} on ${member.id}`} what={{ kind, id }} url={member.url} />
     </span>
   )

@@ -3,5 +3,7 @@ import './language.ts'
 
 import { render } from 'preact'
 import { App } from './app.tsx'
+import { ignoreRepeatedPresses } from './single-press.ts'
 
+ignoreRepeatedPresses()
 render(<App />, document.getElementById('app') as HTMLElement)

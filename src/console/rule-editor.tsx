@@ -8,6 +8,7 @@ import type { Result, SqlAnswer } from '../server/console/index.ts'
 import { quoteIdentifier, quoteString, VISITOR } from '../sql/portable/index.ts'
 import { ActAs, useActing } from './acting.tsx'
 import { CodeArea } from './code-area.tsx'
+import { CloseButton } from './confirm.tsx'
 import { copyText } from './copy-as.tsx'
 import { Grid } from './grid.tsx'
 import { countText, Dialog, Field, Form, Input, Problem } from './parts.tsx'
@@ -105,9 +106,7 @@ export function RuleEditor({ rule, schema, close }: RuleEditorInit): JSX.Element
         >
           Copy as migration
         </button>
-        <button type="button" onClick={() => close(false)}>
-          Close
-        </button>
+        <CloseButton close={() => close(false)} isEdited={isChanged && !isBusy} />
         <small>Saving applies the rule to all users immediately.</small>
       </Form>
     </Dialog>

@@ -4,11 +4,12 @@ import { useEffect, useRef, useState } from 'preact/hooks'
 import type { Level, Result, TransactionAnswer } from '../server/console/index.ts'
 import { headOf, isRead, STATEMENT_CHARS_MAX } from '../sql/portable/index.ts'
 import { ActAs, StatementError, useActing } from './acting.tsx'
+import { Confirm } from './confirm.tsx'
 import { CopyAs } from './copy-as.tsx'
 import { Editor } from './editor.tsx'
 import { save, toCsv, toJson } from './export.ts'
 import { Grid } from './grid.tsx'
-import { Dialog, msText, Problem, Title } from './parts.tsx'
+import { msText, Problem, Title } from './parts.tsx'
 import { type Risk, RiskyWrites } from './risky-writes.ts'
 import { textOf, useIsClosed, useProblem, useSchema, useShared } from './state.tsx'
 import { batchOf, splitStatements } from './statements.ts'
@@ -243,7 +244,7 @@ function Confirmation({ risks, close, run }: ConfirmationInit): JSX.Element {
     run()
   }
   return (
-    <Dialog title="Run this write?" close={close}>
+    <Confirm title="Run this write?" label="Run anyway" run={confirm} close={close}>
       {risks.map(({ sql, warning }, i) => (
         <div class="outcome" key={i}>
           <p>{warning}</p>
@@ -252,16 +253,7 @@ function Confirmation({ risks, close, run }: ConfirmationInit): JSX.Element {
           </pre>
         </div>
       ))}
-      {/* Cancel comes first and gets the focus, so that a second Enter does no harm. */}
-      <div class="tools">
-        <button type="button" onClick={close}>
-          Cancel
-        </button>
-        <button type="button" class="danger" onClick={confirm}>
-          Run anyway
-        </button>
-      </div>
-    </Dialog>
+    </Confirm>
   )
 }
 
