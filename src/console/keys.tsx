@@ -2,6 +2,7 @@
 
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
+import { Confirm } from './confirm.tsx'
 import { CopyAs } from './copy-as.tsx'
 import { Dialog, Field, Form, Input, Line, Listing, Problem, Title } from './parts.tsx'
 import type { Action } from './snippets.ts'
@@ -225,20 +226,27 @@ function KeyDialog({ name, close }: KeyDialogInit): JSX.Element {
             Close
           </button>
           {canWrite && name !== undefined && (
-            <button
-              type="button"
-              class="danger"
-              disabled={isBusy}
-              onClick={() =>
-                isSure ? run(() => connection.call('key-delete', { key: name }), 'Deleted') : setSure(true)
-              }
-            >
-              {isSure ? 'Confirm delete' : 'Delete'}
+            <button type="button" class="danger" disabled={isBusy} onClick={() => setSure(true)}>
+              Delete
             </button>
           )}
           <CopyAs what={action()} />
         </div>
       </Form>
+      {isSure && (
+        <Confirm
+          title={`Delete the key ${key}?`}
+          label="Confirm delete"
+          close={() => setSure(false)}
+          run={async () => {
+            await connection.call('key-delete', { key: name })
+            say('Deleted')
+            close(true)
+          }}
+        >
+          <CopyAs what={action()} />
+        </Confirm>
+      )}
     </Dialog>
   )
 }
