@@ -128,6 +128,7 @@ function RuleCell({
   readonly edit: (rule: EditedRule) => void
 }): JSX.Element {
   const saved = rules[action]
+  const lacksRead = /update|delete/.test(action) && rules.read === undefined
   return (
     <>
       <dt>
@@ -142,12 +143,17 @@ function RuleCell({
         </button>
       </dt>
       <dd>
-        {saved === undefined || !may.includes(action) ? (
+        {saved === undefined ? (
           <span class="quiet">denied</span>
         ) : (
           <pre>
             <Text text={saved} isBlock />
           </pre>
+        )}
+        {saved !== undefined && (lacksRead || !may.includes(action)) && (
+          <small>
+            {lacksRead ? 'Saved. It applies once the table has a rule for read.' : 'Saved, but denied.'}
+          </small>
         )}
       </dd>
     </>

@@ -340,6 +340,7 @@ test('console - an endless statement can be stopped', async () => {
   await row.waitFor()
   expect(await obstacles(page)).toEqual([])
   await row.getByRole('button', { name: 'Terminate' }).click()
+  await page.getByRole('button', { name: 'Confirm terminate' }).click()
   expect(await (await endless).text()).toContain('an operator has ended the statement')
   await expect
     .poll(() => page.locator('.toast').textContent(), SOON)
@@ -484,7 +485,7 @@ test('console - rules: shows what a person can see and do, and warns of tables w
     expect.stringMatching(/^owner = caller\(\) AND level/),
     'denied',
     'owner = caller()',
-    'denied',
+    expect.stringMatching(/^until > 1\s+Saved, but denied/),
   ])
   const actAs = async (user: string, claims = '') => {
     await page.getByRole('button', { name: /Act as a user|Change user/ }).click()
