@@ -22,6 +22,8 @@ export function useActing(): Acting {
 interface SqlRequest {
   readonly statements: readonly { readonly sql: string; readonly args?: readonly Cell[] }[]
   readonly transaction?: boolean
+  /** A filter is the user's own SQL, so only a request that says so may write. @default true */
+  readonly readOnly?: boolean
   readonly level?: Level
   /** Whether a whole REAL arrives as `{ real }`, rather than as a number. */
   readonly typed?: boolean
@@ -36,7 +38,11 @@ export function useRunSql(): (body: SqlRequest, signal?: AbortSignal) => Promise
   return useCallback(
     (body, signal) => {
       const statements = body.statements.map((one) => ({ ...one, sql: withStrictNames(one.sql) }))
-      return connection.call(user ? 'dry-run' : 'sql', { ...body, statements, user }, { signal, slow: true })
+      return connection.call(
+        user ? 'dry-run' : 'sql',
+        { readOnly: true, ...body, statements, user },
+        { signal, slow: true },
+      )
     },
     [connection, user],
   )

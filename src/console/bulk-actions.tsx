@@ -1,24 +1,23 @@
-/** Exports or deletes many rows of a table. */
+/** Exports many rows of a table. */
 import type { JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { STALE } from '../sql/portable/index.ts'
 import { useActing, useRunSql } from './acting.tsx'
-import { useDeleteEffects } from './delete-effects.ts'
 import { type Format, fileOf, type RowParts, rowPartsOf, save } from './export.ts'
-import { countText, Dialog } from './parts.tsx'
-import { OutcomeNotice, useOutcome, useRowChanges } from './row-changes.tsx'
+import { countText } from './parts.tsx'
 import { assertUnchanged, rowOf, type ShownRow, selectAll } from './row-sql.ts'
 import { useAction, useShared } from './state.tsx'
 import { withStrictNames } from './statements.ts'
 import { readSchema, type Table } from './table-sql.ts'
 
-interface Selected {
+interface ExportRowsInit {
   readonly table: Table
   readonly rows: readonly ShownRow[]
+  readonly from: string
 }
 
 /** Exports the selected rows or, if there are none, all rows of the clause `from`. */
-export function ExportRows({ table, rows, from }: Selected & { readonly from: string }): JSX.Element {
+export function ExportRows({ table, rows, from }: ExportRowsInit): JSX.Element {
   const { connection, say } = useShared()
   const { user } = useActing()
   const runSql = useRunSql()
@@ -89,40 +88,5 @@ export function ExportRows({ table, rows, from }: Selected & { readonly from: st
         </button>
       )}
     </span>
-  )
-}
-
-export function DeleteRows({
-  table,
-  rows,
-  close,
-}: Selected & { readonly close: (isChanged: boolean) => void }): JSX.Element {
-  const { remove } = useRowChanges(table)
-  const { outcome, finish } = useOutcome(table, close)
-  const [isBusy, act] = useAction()
-  const { user } = useActing()
-  const effects = useDeleteEffects(table, rows, !user)
-  const count = countText(rows.length, 'row')
-  const run = (): Promise<void> => finish(remove(rows), `Deleted ${count}`)
-  // After a failure, the grid's rows may be out of date.
-  const leave = (): void => close(outcome?.kind === 'error')
-  return (
-    <Dialog title={`Delete ${count} from ${table.name}?`} close={leave}>
-      {(effects ?? ['Checking what else this changes…']).map((effect) => (
-        <p class="notice" role="status" key={effect}>
-          {effect}
-        </p>
-      ))}
-      <p>{user ? "This user's writes are rolled back." : 'This cannot be undone.'}</p>
-      <OutcomeNotice outcome={outcome} />
-      <div class="tools">
-        <button type="button" onClick={leave}>
-          Close
-        </button>
-        <button type="button" class="danger" disabled={isBusy || !effects} onClick={() => act(run)}>
-          Confirm delete
-        </button>
-      </div>
-    </Dialog>
   )
 }

@@ -2,18 +2,10 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import type { Cell, Result } from '../server/console/index.ts'
-import { NOT_DELETED, STALE } from '../sql/portable/index.ts'
+import { NOT_DELETED, OTHER_EFFECTS, STALE } from '../sql/portable/index.ts'
 import { DenyingRules, StatementError, useActing, useRunSql } from './acting.tsx'
 import { mayBeApplied } from './connection.ts'
-import {
-  assertUnchanged,
-  type Change,
-  deleteAllOf,
-  insertOf,
-  rowOf,
-  type ShownRow,
-  updateOf,
-} from './row-sql.ts'
+import { assertUnchanged, type Change, insertOf, rowOf, type ShownRow, updateOf } from './row-sql.ts'
 import { textOf, useIsClosed, useShared } from './state.tsx'
 import type { Statement, Table } from './table-sql.ts'
 
@@ -25,14 +17,14 @@ export type Outcome =
       readonly cells?: readonly Cell[] | undefined
     }
   | { readonly kind: 'skipped'; readonly table: string; readonly action: string }
-  | (Extract<Result, { kind: 'error' }> & { readonly isInDoubt?: true })
+  | (Extract<Result, { kind: 'error' }> & { readonly isInDoubt?: true; readonly hasOtherEffects?: true })
 
 /** The promises never reject. */
 interface RowChanges {
   readonly insert: (values: readonly Change[]) => Promise<Outcome>
   readonly save: (row: ShownRow, changes: readonly Change[]) => Promise<Outcome>
-  /** Deletes exactly these rows, or none. */
-  readonly remove: (rows: readonly ShownRow[]) => Promise<Outcome>
+  /** Runs the statements of a `DeletePlan`. */
+  readonly remove: (statements: readonly Statement[]) => Promise<Outcome>
 }
 
 export function useRowChanges(table: Table): RowChanges {
@@ -40,19 +32,21 @@ export function useRowChanges(table: Table): RowChanges {
   const { user } = useActing()
   async function run(action: string, statements: readonly Statement[]): Promise<Outcome> {
     try {
-      const { results } = await runSql({ statements, transaction: true, cutAt: 400 })
+      const { results } = await runSql({ statements, transaction: true, readOnly: false, cutAt: 400 })
       const error = results.find((result) => result.kind === 'error')
-      if (error?.message.includes(STALE))
-        throw new Error(
-          'Nothing was changed: a row was modified or deleted concurrently. Reload it and try again.',
-        )
-      if (error && !error.message.includes(NOT_DELETED)) return error
+      if (error?.message.includes(OTHER_EFFECTS)) {
+        const message =
+          'Nothing was deleted, because the database has changed meanwhile. Check the effects, and confirm again.'
+        return { kind: 'error', message, hasOtherEffects: true }
+      }
+      if (error && !error.message.includes(NOT_DELETED))
+        return { ...error, message: explained(error.message, action) }
       const last = results.at(-1)
       const cells = action === 'update' && last?.kind === 'rows' ? last.rows[0] : undefined
       if (!error && results.some((result) => result.kind === 'write' && result.rowsAffected > 0))
         return { kind: user ? 'allowed' : 'done', cells }
       if (user) return { kind: 'skipped', table: table.name, action }
-      throw new Error(`A trigger, rule or ON CONFLICT clause of this table prevented the ${action}.`)
+      throw new Error(explained(NOT_DELETED, action))
     } catch (error) {
       if (user || !mayBeApplied(error)) return { kind: 'error', message: textOf(error) }
       // Even a request that was applied may have failed its assertion.
@@ -65,8 +59,17 @@ export function useRowChanges(table: Table): RowChanges {
     insert: (values) => run('insert', [insertOf(table, values)]),
     save: (row, changes) =>
       run('update', [assertUnchanged(table, row, changes), updateOf(table, row, changes), rowOf(table, row)]),
-    remove: (rows) => run('delete', deleteAllOf(table, rows)),
+    remove: (statements) => run('delete', statements),
   }
+}
+
+/** Puts the error of a failed assertion into words. */
+export function explained(message: string, action: string): string {
+  if (message.includes(STALE))
+    return 'Nothing was changed: a row was modified or deleted concurrently. Reload it and try again.'
+  if (message.includes(NOT_DELETED))
+    return `A trigger, rule or ON CONFLICT clause of this table prevented the ${action}.`
+  return message
 }
 
 /** The outcome of a dialog's write. If the dialog has been closed meanwhile, the page reports a failure. */

@@ -4,12 +4,14 @@ import type { JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { Cell } from '../server/console/index.ts'
 import { useRunSql } from './acting.tsx'
+import { CloseButton } from './confirm.tsx'
 import { CopyAs } from './copy-as.tsx'
+import { DeleteRows } from './delete-rows.tsx'
 import { ColumnField, cellOfDraft, type Draft } from './fields.tsx'
 import { Dialog, Form } from './parts.tsx'
 import { OutcomeNotice, useOutcome, useRowChanges } from './row-changes.tsx'
 import { type Change, deleteOf, insertOf, rowOf, type ShownRow, sampleOf, updateOf } from './row-sql.ts'
-import { textOf, useAction } from './state.tsx'
+import { textOf, useAction, useOpened } from './state.tsx'
 import { fillIn } from './statements.ts'
 import { literal, type Statement, type Table } from './table-sql.ts'
 import { standsFor } from './values.tsx'
@@ -29,12 +31,13 @@ interface RowDialogInit {
 
 export function RowDialog({ table, row: opened, focus, canWrite, close }: RowDialogInit): JSX.Element {
   const runSql = useRunSql()
-  const { insert, save, remove } = useRowChanges(table)
+  const { insert, save } = useRowChanges(table)
   const { outcome, setOutcome, finish } = useOutcome(table, close)
   const [row, setRow] = useState<ShownRow>()
   const [sample, setSample] = useState<readonly (readonly Cell[])[]>()
   const [drafts, setDrafts] = useState<ReadonlyMap<string, Draft>>(new Map())
-  const [isSure, setSure] = useState(false)
+  const [deleting, setDeleting] = useOpened<ShownRow>()
+  const hasDeleteFailed = useRef(false)
   const fail = (message: string): void => setOutcome({ kind: 'error', message })
   const [isBusy, act] = useAction(fail)
   const fields = useRef<HTMLDivElement>(null)
@@ -75,7 +78,6 @@ export function RowDialog({ table, row: opened, focus, canWrite, close }: RowDia
     })
   /** The pending action, for the user to copy. */
   const pending = (): Statement => {
-    if (row && isSure) return deleteOf(table, row)
     try {
       const made = changes()
       if (made.length > 0) return row ? updateOf(table, row, made) : insertOf(table, made)
@@ -85,7 +87,6 @@ export function RowDialog({ table, row: opened, focus, canWrite, close }: RowDia
     return opened ? rowOf(table, opened) : insertOf(table, [])
   }
   const submit = async (): Promise<void> => {
-    setSure(false)
     const made = changes()
     if (!opened) await finish(insert(made), 'Inserted')
     else if (row && made.length > 0) await finish(save(row, made), 'Saved')
@@ -93,13 +94,13 @@ export function RowDialog({ table, row: opened, focus, canWrite, close }: RowDia
   }
   const isNewer = row && opened?.cells.some((cell, i) => !standsFor(cell, row.cells[i] ?? null))
   // After a failure, the grid's rows may be out of date.
-  const leave = (): void => close(isNewer || outcome?.kind === 'error')
-  const { sql, args } = pending()
+  const leave = (): void => close(isNewer || hasDeleteFailed.current || outcome?.kind === 'error')
+  const isEdited = outcome?.kind !== 'allowed' && [...drafts.values()].some(Boolean)
   return (
     <Dialog
       title={opened ? `Row of ${table.name}` : `New row in ${table.name}`}
       close={leave}
-      isEdited={outcome?.kind !== 'allowed' && [...drafts.values()].some(Boolean)}
+      isEdited={isEdited}
     >
       <Form class="row-form" submit={() => act(submit)}>
         {isNewer && (
@@ -117,7 +118,6 @@ export function RowDialog({ table, row: opened, focus, canWrite, close }: RowDia
                 draft={drafts.get(column.name)}
                 isFixed={!canWrite || column.isGenerated}
                 change={(draft, name = column.name) => {
-                  setSure(false)
                   setOutcome(undefined)
                   setDrafts((before) => new Map(before).set(name, draft))
                 }}
@@ -131,27 +131,33 @@ export function RowDialog({ table, row: opened, focus, canWrite, close }: RowDia
               {opened ? 'Save' : 'Insert'}
             </button>
           )}
-          <button type="button" onClick={leave}>
-            Close
-          </button>
+          <CloseButton close={leave} isEdited={isEdited && !isBusy} />
           {canWrite && row && (
-            <button
-              type="button"
-              class="danger"
-              disabled={isBusy}
-              onClick={() => {
-                setSure(!isSure)
-                if (isSure) act(() => finish(remove([row]), 'Deleted'))
-              }}
-            >
-              {isSure ? 'Confirm delete' : 'Delete'}
+            <button type="button" class="danger" disabled={isBusy} onClick={() => setDeleting(row)}>
+              Delete
             </button>
           )}
-          {JSON.stringify(args).length < COPIED_CHARS_MAX && (
-            <CopyAs what={{ kind: 'sql', sql: fillIn(sql, args.map(literal)) }} />
-          )}
+          <CopyStatement {...pending()} />
         </div>
       </Form>
+      {deleting && (
+        <DeleteRows
+          table={table}
+          rows={[deleting]}
+          close={(end) => {
+            setDeleting(undefined)
+            if (end === 'failed') hasDeleteFailed.current = true
+            if (end === 'done') close(true)
+          }}
+        >
+          <CopyStatement {...deleteOf(table, deleting)} />
+        </DeleteRows>
+      )}
     </Dialog>
   )
+}
+
+function CopyStatement({ sql, args }: Statement): JSX.Element | null {
+  if (JSON.stringify(args).length >= COPIED_CHARS_MAX) return null
+  return <CopyAs what={{ kind: 'sql', sql: fillIn(sql, args.map(literal)) }} />
 }

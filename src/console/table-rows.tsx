@@ -4,9 +4,10 @@ import { useCallback, useEffect, useMemo, useState } from 'preact/hooks'
 import type { Cell, Result } from '../server/console/index.ts'
 import { quoteIdentifier } from '../sql/portable/index.ts'
 import { StatementError, useRunSql } from './acting.tsx'
-import { DeleteRows, ExportRows } from './bulk-actions.tsx'
+import { ExportRows } from './bulk-actions.tsx'
 import { type SheetRow, useCellEdits } from './cell-edits.ts'
 import { CopyAs } from './copy-as.tsx'
+import { DeleteRows } from './delete-rows.tsx'
 import { countText, Line } from './parts.tsx'
 import { OutcomeNotice } from './row-changes.tsx'
 import { RowDialog } from './row-dialog.tsx'
@@ -31,26 +32,21 @@ interface Page {
 
 interface TableRowsInit {
   readonly table: Table
-  readonly initialFilter: string
+  /** The filter in force. */
+  readonly used: string
+  readonly setUsed: (filter: string) => void
   readonly open: (selection: Selection) => void
   readonly reloadSchema: () => Promise<void>
 }
 
 /** Starts afresh when the table's definition changes, and keeps only the filter. */
 export function TableRows(init: TableRowsInit): JSX.Element {
-  const [used, setUsed] = useState(init.initialFilter)
   const definition = JSON.stringify(init.table)
   const table = useMemo(() => init.table, [definition])
-  return <Rows {...init} key={definition} table={table} used={used} setUsed={setUsed} />
+  return <Rows {...init} key={definition} table={table} />
 }
 
-interface RowsInit extends TableRowsInit {
-  /** The filter in force. */
-  readonly used: string
-  readonly setUsed: (filter: string) => void
-}
-
-function Rows({ table, used, setUsed, open, reloadSchema }: RowsInit): JSX.Element {
+function Rows({ table, used, setUsed, open, reloadSchema }: TableRowsInit): JSX.Element {
   const { session } = useShared()
   const runSql = useRunSql()
   const [sort, setSort] = useState<Sort>()
@@ -232,7 +228,7 @@ function Rows({ table, used, setUsed, open, reloadSchema }: RowsInit): JSX.Eleme
       {opened && (
         <RowDialog table={table} row={opened.row} focus={opened.focus} canWrite={canWrite} close={close} />
       )}
-      {deleting && <DeleteRows table={table} rows={deleting} close={close} />}
+      {deleting && <DeleteRows table={table} rows={deleting} close={(end) => close(end !== 'cancelled')} />}
     </>
   )
 }

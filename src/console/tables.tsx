@@ -16,7 +16,16 @@ import { Text } from './values.tsx'
  * SQL.
  */
 function currentSelection(): Selection {
-  return history.state ?? { table: decodeURIComponent(location.hash.split('/')[2] ?? ''), filter: '' }
+  return history.state ?? { table: decoded(location.hash.split('/')[2] ?? ''), filter: '' }
+}
+
+/** A name that was typed into the address may have a bare `%`. */
+function decoded(name: string): string {
+  try {
+    return decodeURIComponent(name)
+  } catch {
+    return name
+  }
 }
 
 export function Tables(): JSX.Element {
@@ -29,11 +38,8 @@ export function Tables(): JSX.Element {
   const { own = [], internal = [] } = Object.groupBy(tables ?? [], (one) =>
     isInternal(one) ? 'internal' : 'own',
   )
-  const table =
-    tables?.find(({ name }) => name === selection.table) ??
-    own.find(({ columns }) => columns.length > 0) ??
-    own[0] ??
-    internal[0]
+  const first = own.find(({ columns }) => columns.length > 0) ?? own[0] ?? internal[0]
+  const table = selection.table === '' ? first : tables?.find(({ name }) => name === selection.table)
   const show = useCallback(() => {
     setSelection(currentSelection())
     setVisit((count) => count + 1)
@@ -45,6 +51,11 @@ export function Tables(): JSX.Element {
   const open = (next: Selection): void => {
     history.pushState(next, '', `#/tables/${encodeURIComponent(next.table)}`)
     show()
+  }
+  /** Stores the filter in the history entry, where Back and a reload find it. */
+  const keep = (next: Selection): void => {
+    history.replaceState(next, '')
+    setSelection(next)
   }
   const list = (label: string, some: readonly Table[]): JSX.Element => (
     <ul class="list" aria-label={label}>
@@ -65,7 +76,7 @@ export function Tables(): JSX.Element {
   const isBroken = table?.columns.length === 0
   return (
     <div class="tables">
-      <div class="sidebar" hidden={!isListed || !table}>
+      <div class="sidebar" hidden={!first || (table && !isListed)}>
         {list('Tables', own)}
         {internal.length > 0 && (
           <details open={table && isInternal(table)}>
@@ -116,6 +127,11 @@ export function Tables(): JSX.Element {
             There are no tables yet. <a href="#/sql">Create a table</a>.
           </p>
         )}
+        {first && !table && (
+          <p class="notice">
+            There is no table named <Text text={selection.table} />.
+          </p>
+        )}
         {isBroken && (
           <p>
             Its columns cannot be read. <a href="#/sql">Repair or drop it in SQL</a>.
@@ -124,7 +140,13 @@ export function Tables(): JSX.Element {
         {table && (
           <section class="pane" aria-label={table.name} key={JSON.stringify([table.name, visit, user])}>
             {tab === 'Rows' && !isBroken ? (
-              <TableRows table={table} initialFilter={selection.filter} open={open} reloadSchema={reload} />
+              <TableRows
+                table={table}
+                used={selection.filter}
+                setUsed={(filter) => keep({ table: table.name, filter })}
+                open={open}
+                reloadSchema={reload}
+              />
             ) : (
               <Structure table={table} />
             )}

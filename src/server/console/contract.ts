@@ -97,7 +97,7 @@ export interface TransactionRequest {
    * The statements to run, stopping at the first failure. If this request began the transaction, a failure also rolls
    * the transaction back.
    */
-  readonly statements?: readonly string[]
+  readonly statements?: readonly (string | { readonly sql: string; readonly args: readonly Cell[] })[]
   readonly transaction?: string | undefined
   readonly ends?: boolean
 }

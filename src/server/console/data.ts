@@ -51,15 +51,17 @@ const CELL: z.ZodType<Cell> = z.union([
   z.object({ bytes: z.base64() }),
 ])
 
-export const STATEMENTS = z
-  .array(z.object({ sql: z.string(), args: z.array(CELL).default([]) }))
-  .max(STATEMENTS_MAX)
-  .transform((all) => all.map(({ sql, args }) => ({ sql, positional: args.map(fromCell), named: {} })))
+const STATEMENT = z
+  .object({ sql: z.string(), args: z.array(CELL).default([]) })
+  .transform(({ sql, args }) => ({ sql, positional: args.map(fromCell), named: {} }))
+export const STATEMENTS = z.array(STATEMENT).max(STATEMENTS_MAX)
 
 export const SQL = z.object({
   statements: STATEMENTS,
   level: z.enum(['none', 'weak', 'linearizable', 'strong', 'auto']).default('linearizable'),
   transaction: z.boolean().default(false),
+  /** Whether to reject statements that write. */
+  readOnly: z.boolean().default(false),
   /** Whether a whole REAL is sent as `{ real }`, rather than as a number. */
   typed: z.boolean().optional(),
   cutAt: z.int().positive().optional(),
@@ -68,7 +70,10 @@ export const SQL = z.object({
 })
 
 const TRANSACTION = z.object({
-  statements: z.array(z.string()).max(STATEMENTS_MAX).default([]),
+  statements: z
+    .array(z.union([z.string().transform((sql) => toStatement(sql)), STATEMENT]))
+    .max(STATEMENTS_MAX)
+    .default([]),
   transaction: z.string().optional(),
   ends: z.boolean().default(false),
 })
@@ -102,7 +107,8 @@ export const DATA_CALLS: ConsoleRoutes = {
       ownCounts: true,
       allRows: true,
     }
-    const { results, servedBy, raftIndex } = await node.database.request(statementsOf(body), requestOptions)
+    const method = body.readOnly ? 'query' : 'request'
+    const { results, servedBy, raftIndex } = await node.database[method](statementsOf(body), requestOptions)
     const shown = results.map((result) => toResult(result, body))
     const answer: SqlAnswer = { results: shown, servedBy, ms: performance.now() - began }
     if (!fitsAsJson(answer)) throw tooLargeAsJson(raftIndex === undefined ? 'not-applied' : 'unknown')
@@ -164,13 +170,13 @@ async function runInTransaction(given: ConsoleCall<z.infer<typeof TRANSACTION>>)
     return json({})
   }
   const after = (step: number) => (step < 0 ? undefined : ({ type: 'ok', step } as const))
-  const steps = statements.map((sql, i) => ({ ...toStatement(sql), condition: after(i - 1) }))
+  const steps = statements.map((statement, i) => ({ ...statement, condition: after(i - 1) }))
   const response = await batches.run({ steps, state: NEW_SESSION, transaction }, options)
   const ms = performance.now() - began
   const ran = response.results.filter((result) => result.kind !== 'skipped')
   const isOver = response.transaction === COMMIT_FAILED || (!transaction && ran.at(-1)?.kind === 'error')
   if (isOver && response.transaction) await batches.abandon(response.transaction, options)
-  const results = ran.map((result, i) => sqlResultOf(result, statements[i] ?? '', ms / 1_000))
+  const results = ran.map((result, i) => sqlResultOf(result, statements[i]?.sql ?? '', ms / 1_000))
   const answer: SqlAnswer = {
     results: results.map((one) => toResult(one, { typed: true })),
     servedBy: id,

@@ -17,7 +17,6 @@ const USER = z.object({ caller: z.string().default(''), claims: z.array(z.string
 const DRY_RUN = SQL.extend({
   user: USER.prefault({}),
   setup: STATEMENTS.optional(),
-  unrestricted: z.boolean().optional(),
 })
 const EXPORT = z.object({ sql: z.string(), user: USER.optional() })
 const CURSORS = z.object({ cursors: z.record(z.string(), z.number()).default({}) })
@@ -35,12 +34,13 @@ export const INSPECTION_CALLS: ConsoleRoutes = {
     const { inspection } = node.activity
     const { setup, level } = body
     const statements = statementsOf(body)
-    const [began, caller] = [performance.now(), body.unrestricted ? undefined : callerOf(body.user)]
+    const [began, caller] = [performance.now(), callerOf(body.user)]
     const options = { ...given, timeoutMs: SQL_TIMEOUT_MS }
     // An ordinary read would refuse EXPLAIN.
     const { writes, refusal } = inspectCallerRequest(statements)
+    const isRead = body.readOnly || (!writes && refusal === undefined)
     const results =
-      caller && setup === undefined && !writes && refusal === undefined
+      setup === undefined && isRead
         ? (await inspection.unlogged.query(statements, { ...options, caller, level })).results
         : await inspection.dryRun(
             [...(setup ? [{ statements: setup }] : []), { statements, caller }],

@@ -3,6 +3,7 @@
 /** Parts of the error messages of failed assertions. */
 export const STALE = 'row changed concurrently'
 export const NOT_DELETED = 'row was not deleted'
+export const OTHER_EFFECTS = 'effects differ from the confirmed ones'
 
 const START = "SELECT json_extract('0', iif(count(*) = "
 
@@ -13,5 +14,7 @@ export function assertCount(count: number, message: string): string {
 
 /** What a statement's error means, if it is that of a failed assertion. */
 export function failedAssertion(sql: string, error: string): string | undefined {
-  return sql.startsWith(START) ? [STALE, NOT_DELETED].find((message) => error.includes(message)) : undefined
+  return sql.startsWith(START)
+    ? [STALE, NOT_DELETED, OTHER_EFFECTS].find((message) => error.includes(message))
+    : undefined
 }
