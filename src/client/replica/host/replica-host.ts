@@ -28,7 +28,7 @@ interface ReplicaHostInit extends Omit<ReplicaStateInit, 'owner' | 'tables'> {
   readonly random?: () => number
 }
 
-/** Changes from the cluster are persisted within this time. Any that a crash loses are fetched again. */
+/** Changes that no query has returned are persisted within this time. Any that a crash loses are fetched again. */
 const SAVE_MS = 2_000
 /** After a quiet spell, a change is persisted this soon, because a reload may follow it. */
 const FIRST_SAVE_MS = 100
@@ -59,7 +59,7 @@ type PageHandlers = ClusterHandlers & { identity(what: ReplicaIdentity): void }
 /** The methods that a tab can call on the host. Until `open` has succeeded, the other methods are rejected. */
 export interface HostHandlers {
   open(what: ReplicaIdentity): void
-  read: ReplicaState['read']
+  read(statements: readonly SqlStatement[]): Promise<readonly SqlResult[]>
   bind: ReplicaState['bind']
   file: ReplicaState['file']
   'file/keep'(file: FetchedFile): Promise<void>
@@ -102,6 +102,10 @@ export class ReplicaHost {
   readonly #queries = new Set<LocalQuery>()
   readonly #texts = new AnalysisCache()
   #saving: Promise<void> | undefined
+  /** The latest save. It never rejects, but sets `#saveProblem`. */
+  #lastSave: Promise<void> | undefined
+  /** Whether rows have changed since the latest save began. */
+  #hasUnsavedRows = false
   #saveProblem: unknown
   #closing: Promise<void> | undefined
   readonly #ended = Promise.withResolvers<void>()
@@ -196,6 +200,7 @@ export class ReplicaHost {
     try {
       await this.#opened?.sync.close()
       await this.#saving
+      await this.#lastSave
       await finish()
     } finally {
       await this.#init.storage.close()
@@ -232,7 +237,7 @@ export class ReplicaHost {
     const queries = new Map<number, { readonly query: LocalQuery; readonly end: AbortController }>()
     let lastQuery = 0
     return {
-      read: (statements) => this.#parts.state.read(statements),
+      read: (statements) => this.#onceSaved(this.#parts.state.read(statements)),
       bind: (binding) => this.#parts.state.bind(binding),
       file: (ref) => this.#parts.state.file(ref),
       'file/keep': async (file) => {
@@ -283,7 +288,7 @@ export class ReplicaHost {
       'live/next': async (id) => {
         const open = queries.get(id)
         if (open === undefined) throw new DebrosError('CALL_ABORTED', 'the query has ended')
-        return await open.query.next()
+        return await this.#onceSaved(await open.query.next())
       },
       'live/end': (id) => {
         queries.get(id)?.end.abort(new DebrosError('CALL_ABORTED', 'the query has ended'))
@@ -387,6 +392,7 @@ export class ReplicaHost {
   }
 
   #onUpdate(touched: Touched): void {
+    this.#hasUnsavedRows ||= touched === 'all' || touched.size > 0
     this.#touch(touched)
     this.#notifyWatchers()
     if (this.#parts.state.isChanged) this.#saving ??= this.#saveSoon()
@@ -400,18 +406,38 @@ export class ReplicaHost {
     for (const check of this.#watchers) check()
   }
 
+  /**
+   * Holds back a query's result until its rows are stored, because a reload leaves no time to save what the app has
+   * shown. A device that cannot store them shows them anyway.
+   */
+  async #onceSaved<T>(result: T): Promise<T> {
+    const canSave = this.#saveProblem === undefined && !this.#lifetime.signal.aborted
+    if (this.#hasUnsavedRows && canSave) this.#lastSave = this.#save()
+    await this.#lastSave
+    return result
+  }
+
+  async #save(): Promise<void> {
+    this.#hasUnsavedRows = false
+    try {
+      await this.#parts.state.save()
+      this.#saveProblem = undefined
+    } catch (error) {
+      this.#hasUnsavedRows = true
+      this.#saveProblem = error
+      this.#notifyWatchers()
+    }
+  }
+
   async #saveSoon(): Promise<void> {
     const { signal } = this.#lifetime
     try {
       await this.#sleep(FIRST_SAVE_MS, signal)
-      await this.#parts.state.save()
-      this.#saveProblem = undefined
-      await this.#sleep(SAVE_MS - FIRST_SAVE_MS, signal)
-    } catch (error) {
-      if (signal.aborted) return
-      this.#saveProblem = error
-      this.#notifyWatchers()
-      await this.#sleep(SAVE_AGAIN_MS, signal).catch(() => {})
+      this.#lastSave = this.#save()
+      await this.#lastSave
+      await this.#sleep(this.#saveProblem === undefined ? SAVE_MS - FIRST_SAVE_MS : SAVE_AGAIN_MS, signal)
+    } catch {
+      // The host is closing, which saves the rest.
     } finally {
       this.#saving = undefined
       if (this.#parts.state.isChanged && !signal.aborted) this.#saving = this.#saveSoon()
