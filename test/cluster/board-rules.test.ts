@@ -1,6 +1,6 @@
 /** The migrations and login settings of the app that `debros init` writes. */
 import { beforeAll, expect, test } from 'vitest'
-import { deleteAccount } from '../../examples/board/server/account.ts'
+import { checkAccount, deleteAccount } from '../../examples/board/server/account.ts'
 import { readTemplate } from '../../src/cli/init/template.ts'
 import { newClient } from '../../src/client/index.ts'
 import { MemoryDataDir } from '../../src/cluster/index.ts'
@@ -16,6 +16,7 @@ async function as(name: string, sql: string, claims = {}) {
   const accessToken = await provider.token(name, 'board', {
     email: `${name}@x`,
     email_verified: true,
+    sid: name,
     ...claims,
   })
   await using client = newClient({ appName: 'board', bootstrapPeers, accessToken })
@@ -45,6 +46,9 @@ beforeAll(async () => {
     .query(
       `INSERT INTO auth_user SELECT value, 0, 0, '', value || '@x', 1, NULL FROM json_each('["anna", "ben", "eve"]')`,
     )
+  await admin
+    .database()
+    .query('INSERT INTO auth_session SELECT id, 0, 0, id, id, 0, NULL, NULL FROM auth_user')
   for (const name of ['anna', 'eve']) {
     await as(name, `INSERT INTO teams VALUES ('${name[0]}', 'Team', caller())`)
     await as(name, `INSERT INTO members VALUES ('${name[0]}', claim('email'), caller())`)
@@ -140,11 +144,47 @@ test('board - a member has access from accepting until being removed', async () 
   expect(await as('ben', 'SELECT id FROM tasks')).toEqual([])
 })
 
+test("board - a revoked session's token opens nothing, while the user's other sessions work", async () => {
+  const revoked = { sid: 'revoked' }
+  const everything = 'SELECT id FROM teams UNION SELECT team FROM members UNION SELECT team FROM tasks'
+  expect(await as('anna', everything, revoked)).toEqual([])
+  for (const sql of [
+    "INSERT INTO teams VALUES ('new', 'New', caller())",
+    "INSERT INTO members VALUES ('a', 'eve@x', NULL)",
+    `INSERT ${task('late', 'a', 'anna')}`,
+  ])
+    await expect(as('anna', sql, revoked), sql).rejects.toMatchObject(DENIED)
+  for (const sql of ["UPDATE tasks SET title = 'Late'", 'DELETE FROM tasks', 'DELETE FROM teams'])
+    await as('anna', sql, revoked)
+  expect(await as('anna', 'SELECT name, title FROM teams, tasks')).toEqual(['Team', 'Title'])
+})
+
+test('board - only the owner renames or deletes a team, which takes its tasks and members along', async () => {
+  await as('eve', "INSERT INTO teams VALUES ('brief', 'Brief', caller())")
+  await as('eve', "INSERT INTO members VALUES ('brief', 'eve@x', caller()), ('brief', 'ben@x', NULL)")
+  await as('ben', "UPDATE members SET person = caller() WHERE team = 'brief'")
+  await as('ben', `INSERT ${task('brief', 'brief', 'ben')}`)
+  const update = (change: string) => `UPDATE teams SET ${change} WHERE id = 'brief' RETURNING name`
+  for (const sql of [update("name = 'Mine'"), update('owner = caller()'), 'DELETE FROM teams RETURNING id'])
+    expect(await as('ben', sql), sql).toEqual([])
+  for (const change of ["id = 'other'", "owner = 'board:ben'", "name = ''", 'name = hex(zeroblob(200))'])
+    await expect(as('eve', update(change)), change).rejects.toMatchObject(DENIED)
+  expect(await as('eve', update("name = 'Briefer'"))).toEqual(['Briefer'])
+  await as('eve', "DELETE FROM teams WHERE id = 'brief'")
+  await using admin = newClient({ appName: 'board', bootstrapPeers })
+  const { values } = await admin.database().query('SELECT team FROM members UNION SELECT team FROM tasks')
+  expect(values.flat()).toEqual(['a', 'e'])
+})
+
 test("board - a deleted account's token opens nothing, and nothing names the account", async () => {
   await as('anna', "INSERT INTO members VALUES ('a', 'ben@x', NULL)")
   await as('ben', "UPDATE members SET person = caller() WHERE email = 'ben@x'")
   await as('anna', "INSERT INTO teams VALUES ('alone', 'Alone', caller())")
-  const accessToken = await provider.token('anna', 'board', { email: 'anna@x', email_verified: true })
+  const accessToken = await provider.token('anna', 'board', {
+    email: 'anna@x',
+    email_verified: true,
+    sid: 'anna',
+  })
   await using device = newClient({ appName: 'board', bootstrapPeers, accessToken })
   await using replica = await device.replica({ tables: ['teams', 'members', 'tasks'], inMemory: true })
   await (await replica.write("UPDATE tasks SET status = 'done'")).outcome
@@ -152,7 +192,11 @@ test("board - a deleted account's token opens nothing, and nothing names the acc
   const owners = async () => (await admin.database().query('SELECT owner FROM debros_devices')).values.flat()
   expect(await owners()).toContain('board:anna')
 
+  const account = async () =>
+    (await checkAccount(admin.database(), new URL('http://localhost/?caller=board:anna'))).json()
+  expect(await account()).toEqual({ isDeleted: false })
   await deleteAccount(admin.database(), { id: 'anna', email: 'anna@x' })
+  expect(await account()).toEqual({ isDeleted: true })
   expect(await owners()).not.toContain('board:anna')
   expect(await as('ben', 'SELECT owner FROM teams UNION ALL SELECT author FROM tasks')).toEqual([
     'board:ben',

@@ -13,6 +13,16 @@ export const BOARD: readonly Bug[] = [
         caughtBy: [unit(TESTS, 'board - nobody gets into a team uninvited')],
       },
       {
+        what: 'a token outlives its session',
+        edits: [edit('examples/board/debros.json', ', "sid"', '')],
+        caughtBy: [
+          unit(
+            TESTS,
+            "board - a revoked session's token opens nothing, while the user's other sessions work",
+          ),
+        ],
+      },
+      {
         what: 'an unverified address receives invitations',
         edits: [edit('examples/board/debros.json', '"email_verified": true', '')],
         caughtBy: [unit(TESTS, 'board - an unverified address grants nothing')],

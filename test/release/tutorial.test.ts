@@ -123,7 +123,7 @@ async function enter(within: Pick<Page, 'getByLabel'>, label: string, text: stri
 async function newPage(device = DESKTOP) {
   const page = await browser.newPage(device)
   page.setDefaultTimeout(MINUTE_MS)
-  return page.on('dialog', (dialog) => dialog.accept())
+  return page
 }
 
 /** Wait for this before signing in: a service worker can miss a page that reloads while it activates. */
@@ -371,11 +371,12 @@ test('tutorial - users work together, offline and through a migration', async ()
   await addTask(ben, 'Too late')
   await button(anna, 'Members').click()
   await button(anna, 'Remove ben@example.org').click()
+  await button(anna, 'Remove').click()
   await expect
     .poll(() => query(anna, "SELECT count(*) FROM members WHERE email LIKE 'ben%'"))
     .toMatchObject({ rows: [[0]] })
   await ben.context().setOffline(false)
-  await ben.getByText('Not saved: “Too late”').waitFor()
+  await ben.getByText('Not saved: Add “Too late”').waitFor()
   await ben.getByText('No teams yet').waitFor()
   await screenshot(ben, 'rejected')
   await button(ben, 'Dismiss').click()
@@ -394,10 +395,12 @@ test('tutorial - only the owner of an address gets an account, and a rotation on
   const page = await signUp(SITE, 'dora')
   expect(post('/api/auth/sign-in/email', dora)).toBe(401)
   const second = await withCode(await visit(SITE), 'Reset password', 'dora', `new ${PASSWORD}`)
+  await button(page, 'Create account').waitFor()
   expect(await query(page, 'SELECT 1')).toMatchObject({ status: 401 })
   network.changeClientAddress()
   expect(post('/api/auth/sign-in/email', { ...dora, password: PASSWORD })).toBe(401)
   await laptop.run('debros deploy secret rotate BETTER_AUTH_SECRETS')
+  await button(second, 'Create account').waitFor()
   expect(await query(second, 'SELECT 1')).toMatchObject({ status: 401 })
   const third = await signIn(await visit(SITE), 'dora', `new ${PASSWORD}`)
 

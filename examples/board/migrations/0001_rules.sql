@@ -3,8 +3,7 @@ PRAGMA debros_foreign_keys = ON;
 
 -- Row-level security. End users are denied whatever has no rule here, including all auth_ tables.
 -- claim('email') is a verified address: debros.json rejects other tokens.
--- A token outlives its account by up to 15 minutes. So each rule needs a membership, which is deleted with the account,
--- or the account itself, whose id is claim('sub').
+-- claim('sub') is the account's id.
 -- Rules also check types and sizes, because rows sync to other people's devices. length() would stop at a NUL.
 INSERT INTO debros_rules (on_table, action, allow) VALUES
   ('teams', 'read', 'id IN (SELECT team FROM members WHERE email IN
@@ -13,9 +12,12 @@ INSERT INTO debros_rules (on_table, action, allow) VALUES
     (SELECT email FROM auth_user WHERE id = claim(''sub''))
     AND typeof(id) = ''text'' AND octet_length(id) <= 36
     AND typeof(name) = ''text'' AND octet_length(name) BETWEEN 1 AND 240'),
+  ('teams', 'update', 'owner = caller() AND new.id = old.id
+    AND typeof(new.name) = ''text'' AND octet_length(new.name) BETWEEN 1 AND 240'),
+  ('teams', 'delete', 'owner = caller()'),
 
-  ('members', 'read', 'team IN (SELECT team FROM members WHERE person = caller()) OR email IN
-    (SELECT email FROM auth_user WHERE id = claim(''sub''))'),
+  ('members', 'read', '(team IN (SELECT team FROM members WHERE person = caller()) OR email IN
+    (SELECT email FROM auth_user WHERE id = claim(''sub'')))'),
   -- Only the owner invites, and cannot accept for anyone else.
   ('members', 'insert', 'team IN (SELECT id FROM teams WHERE owner = caller())
     AND typeof(email) = ''text'' AND octet_length(email) <= 254
@@ -36,6 +38,18 @@ INSERT INTO debros_rules (on_table, action, allow) VALUES
     AND typeof(new.title) = ''text'' AND octet_length(new.title) BETWEEN 1 AND 800
     AND new.status IN (''todo'', ''doing'', ''done'') AND new.hasPhoto IN (0, 1) AND ifnull(octet_length(new.photo), 0) <= 1000000'),
   ('tasks', 'delete', 'team IN (SELECT team FROM members WHERE person = caller())');
+
+-- A token outlives its session by up to 15 minutes, so the rules check that the session still exists. Updates and deletes
+-- must pass the read rule too. Every token has a `sid`; only the console's "Act as" has none.
+-- Add this condition to the read and insert rules of your own tables, with parentheses around a rule that has an OR.
+UPDATE debros_rules SET allow = allow || '
+    AND (claim(''sid'') IS NULL OR EXISTS (SELECT 1 FROM auth_session WHERE id = claim(''sid'')))'
+WHERE action IN ('read', 'insert');
+
+CREATE TRIGGER team_deleted AFTER DELETE ON teams BEGIN
+  DELETE FROM tasks WHERE team = old.id;
+  DELETE FROM members WHERE team = old.id;
+END;
 
 -- Without these, the rules would scan.
 CREATE INDEX members_team ON members (team);

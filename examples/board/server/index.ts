@@ -1,6 +1,6 @@
 /** Runs on every node. Its SQL bypasses row-level security. */
 import type { AppServer } from 'debros/client'
-import { forgetDevices } from './account.ts'
+import { checkAccount, forgetDevices } from './account.ts'
 import { createAuth } from './auth.ts'
 import { sendDigests } from './digest.ts'
 import { receiveTask } from './webhook.ts'
@@ -9,7 +9,9 @@ let auth: ReturnType<typeof createAuth> | undefined
 
 export default {
   fetch(request, env) {
-    if (new URL(request.url).pathname === '/api/tasks') return receiveTask(request, env)
+    const url = new URL(request.url)
+    if (url.pathname === '/api/tasks') return receiveTask(request, env)
+    if (url.pathname === '/api/account') return checkAccount(env.client.database(), url)
     auth ??= createAuth(env)
     return auth.handler(request)
   },

@@ -1,5 +1,12 @@
 import { blob, index, integer, primaryKey, sqliteTable, text } from 'drizzle-orm/sqlite-core'
 
+export const STATUSES = ['todo', 'doing', 'done'] as const
+export const STATUS_NAMES = { todo: 'To do', doing: 'In progress', done: 'Done' }
+
+export type Status = (typeof STATUSES)[number]
+export type Team = typeof teams.$inferSelect
+export type Task = Omit<typeof tasks.$inferSelect, 'photo'>
+
 export const teams = sqliteTable('teams', {
   id: text().primaryKey(),
   name: text().notNull(),
@@ -19,7 +26,7 @@ export const tasks = sqliteTable(
     id: text().primaryKey(),
     team: text().notNull(),
     title: text().notNull(),
-    status: text({ enum: ['todo', 'doing', 'done'] }).notNull(),
+    status: text({ enum: STATUSES }).notNull(),
     author: text().notNull(),
     created: integer({ mode: 'timestamp_ms' }).notNull(),
     hasPhoto: integer({ mode: 'boolean' }).notNull(),

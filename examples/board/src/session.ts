@@ -2,24 +2,37 @@ import { emailOTPClient, jwtClient } from 'better-auth/client/plugins'
 import { createAuthClient } from 'better-auth/react'
 import { namespace } from '../debros.json'
 
-export type User = { id: string; email: string }
+/** `id` is the user's `caller()`. A signed-out user is remembered while this device has their data. */
+export type User = { id: string; email: string; isSignedOut?: boolean }
 const timeout = 10_000 // on a connection to a lost machine, a request would wait for minutes
 export const auth = createAuthClient({ plugins: [emailOTPClient(), jwtClient()], fetchOptions: { timeout } })
 /** Remembered so that the app opens offline. The credential is an HttpOnly cookie. */
 export const user: User | null = JSON.parse(localStorage.getItem('user') ?? 'null')
 addEventListener('storage', ({ key }) => key === 'user' && location.reload())
 
+export const userOf = ({ id, email }: User): User => ({ id: `${namespace}:${id}`, email })
+
 export function setUser(next: User | null): void {
-  localStorage.setItem('user', JSON.stringify(next && { id: `${namespace}:${next.id}`, email: next.email }))
+  localStorage.setItem('user', JSON.stringify(next))
   location.reload()
 }
 
-let endSession: () => void
-/** Resolves when the session has expired or was revoked, for example with its account. */
-export const sessionEnded = new Promise<void>((resolve) => {
-  endSession = resolve
-})
+/** True only if the server says so. An ended session alone proves nothing. */
+export async function isDeleted({ id }: User): Promise<boolean> {
+  try {
+    const response = await fetch(`/api/account?caller=${id}`, { signal: AbortSignal.timeout(timeout) })
+    return (await response.json()).isDeleted === true
+  } catch {
+    return false
+  }
+}
 
+function endSession(): void {
+  const isCurrent = localStorage.getItem('user') === JSON.stringify(user) // otherwise, a reload is under way
+  if (user && isCurrent && !user.isSignedOut) setUser({ ...user, isSignedOut: true })
+}
+
+/** Also signs the user out if the session has expired or was revoked. */
 export async function getAccessToken(): Promise<string | undefined> {
   const { data, error } = await auth.token()
   // Better Auth also answers 401 while its database is down. Only getSession tells the two apart.

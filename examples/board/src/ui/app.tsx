@@ -1,28 +1,29 @@
 import type { LocalReplica } from 'debros/client'
-import { LogOut, Plus, Users } from 'lucide-react'
+import { Users } from 'lucide-react'
 import { useEffect, useState } from 'react'
 import { useData, useLocal } from '../data.ts'
-import { auth, sessionEnded, setUser, type User } from '../session.ts'
-import { DeleteAccount } from './account.tsx'
+import { explain } from '../errors.ts'
+import { setUser, type User } from '../session.ts'
+import { Account } from './account.tsx'
 import { Columns } from './columns.tsx'
 import { Members } from './members.tsx'
-import { Avatar, Form, IconButton, Logo, run } from './parts.tsx'
+import { Avatar, Logo } from './parts.tsx'
+import { SignedOut } from './signed-out.tsx'
 import { Problems, Status } from './sync.tsx'
+import { Invitation, NewTeam, TeamActions } from './team.tsx'
 
 export function App({ user }: { user: User }) {
   const { replica, error } = useLocal(user)
   useEffect(() => {
-    if (!replica && !error) return
-    void sessionEnded
-      .then(() => (replica?.status.waiting === 0 ? replica.remove() : undefined)) // pending writes wait for the next sign-in
-      .finally(() => setUser(null))
-  }, [replica, error])
+    if (error && user.isSignedOut) setUser(null)
+  }, [error, user])
+  if (replica && user.isSignedOut) return <SignedOut replica={replica} user={user} />
   if (replica) return <Workspace replica={replica} user={user} />
   return (
     <main className="welcome">
       <div className="panel">
         <Logo />
-        <p>{error ? `Cannot open your boards: ${error.message}` : 'Opening your boards…'}</p>
+        <p>{error ? `Cannot open your boards. ${explain(error)}` : 'Opening your boards…'}</p>
         {error && (
           <button type="button" onClick={() => setUser(null)}>
             Sign in again
@@ -47,19 +48,6 @@ function Workspace({ replica, user }: { replica: LocalReplica; user: User }) {
     setChosen(id)
     history.replaceState(null, '', `#${id}`)
   }
-  async function addTeam(fields: FormData) {
-    const id = crypto.randomUUID()
-    await data.addTeam(id, String(fields.get('name')).trim())
-    choose(id)
-  }
-  async function signOut() {
-    if (data.status.waiting > 0 && !confirm('Some changes have not synced. Discard them?')) return
-    const { error } = await auth.signOut().catch((error) => ({ error }))
-    if (error)
-      throw new Error('You are still signed in: the server did not confirm. Try again when you are online.')
-    await replica.remove()
-    setUser(null)
-  }
 
   return (
     <div className="app">
@@ -72,44 +60,22 @@ function Workspace({ replica, user }: { replica: LocalReplica; user: User }) {
               <Avatar name={name} /> <span className="clip">{name}</span>
             </button>
           ))}
-          <Form className="inline" onSave={addTeam}>
-            <input
-              name="name"
-              aria-label="New team"
-              placeholder="New team"
-              maxLength={60}
-              pattern=".*\S.*"
-              autoComplete="off"
-              required
-            />
-            <IconButton type="submit" icon={Plus} label="Create team" />
-          </Form>
+          <NewTeam data={data} onAdded={choose} />
         </nav>
-        <footer>
-          <Avatar name={user.email} /> <span className="clip">{user.email}</span>
-          <DeleteAccount replica={replica} />
-          <IconButton icon={LogOut} label="Sign out" onClick={signOut} />
-        </footer>
+        <Account replica={replica} user={user} />
       </aside>
       <main>
         <header>
-          <h1>{team?.name ?? 'Welcome'}</h1>
+          <div className="title">
+            <h1>{team?.name ?? 'Welcome'}</h1>
+            {team?.owner === user.id && <TeamActions data={data} team={team} />}
+          </div>
           <Status data={data} />
-          {team && <Members data={data} team={team.id} user={user} isOwner={team.owner === user.id} />}
+          {team && <Members key={team.id} data={data} team={team} user={user} />}
         </header>
         <Problems data={data} />
-        {teamsAs(null).map(({ id, name }) => (
-          <div className="notice" key={id}>
-            <p>
-              You are invited to <b>{name}</b>.
-            </p>
-            <button type="button" onClick={() => run(data.removeMember(id, user.email))}>
-              Decline
-            </button>
-            <button type="button" className="primary" onClick={() => data.accept(id).then(() => choose(id))}>
-              Join
-            </button>
-          </div>
+        {teamsAs(null).map((team) => (
+          <Invitation key={team.id} data={data} team={team} onJoined={choose} />
         ))}
         {team && <Columns key={team.id} data={data} team={team.id} />}
         {!team && !data.teams.isLoading && !data.members.isLoading && (

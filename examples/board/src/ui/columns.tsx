@@ -1,14 +1,19 @@
-import { ArrowLeft, ArrowRight, ImagePlus, Pencil, Plus, Trash2 } from 'lucide-react'
-import { useState } from 'react'
-import type { Data, Task } from '../data.ts'
-import { Avatar, Form, IconButton, run } from './parts.tsx'
+import { ArrowLeft, ArrowRight, ImageOff, ImagePlus, Pencil, Plus, Trash2 } from 'lucide-react'
+import { type DragEvent, useState } from 'react'
+import type { Data } from '../data.ts'
+import { STATUS_NAMES, STATUSES, type Status, type Task } from '../schema.ts'
+import { Form, TEXT, textOf } from './form.tsx'
+import { Avatar, IconButton } from './parts.tsx'
 import { Photo, shrink } from './photo.tsx'
+import { ask } from './question.tsx'
 
-const NAMES = { todo: 'To do', doing: 'In progress', done: 'Done' }
-const STATUSES = ['todo', 'doing', 'done'] as const
-const TITLE = { name: 'title', maxLength: 200, pattern: '.*\\S.*', autoComplete: 'off', required: true }
+const TITLE = { ...TEXT, name: 'title', maxLength: 200 }
 
 export function Columns({ data, team }: { data: Data; team: string }) {
+  function drop({ dataTransfer }: DragEvent, status: Status) {
+    const task = data.tasks.rows.find(({ id }) => id === dataTransfer.getData('task'))
+    if (task && task.status !== status) data.moveTask(task, status)
+  }
   return (
     <div className="columns">
       {STATUSES.map((status) => {
@@ -17,12 +22,12 @@ export function Columns({ data, team }: { data: Data; team: string }) {
           <section
             key={status}
             className={status}
-            aria-label={NAMES[status]}
+            aria-label={STATUS_NAMES[status]}
             onDragOver={(event) => event.dataTransfer.types.includes('task') && event.preventDefault()}
-            onDrop={(event) => run(data.updateTask(event.dataTransfer.getData('task'), { status }))}
+            onDrop={(event) => drop(event, status)}
           >
             <h2>
-              {NAMES[status]} <small>{tasks.length}</small>
+              {STATUS_NAMES[status]} <small>{tasks.length}</small>
             </h2>
             {tasks.map((task) => (
               <Card key={task.id} data={data} task={task} />
@@ -35,35 +40,39 @@ export function Columns({ data, team }: { data: Data; team: string }) {
   )
 }
 
+/** A question keeps `task` as it was when the user was asked, and that guards the write. */
 function Card({ data, task }: { data: Data; task: Task }) {
-  const [isEditing, setEditing] = useState(false)
   const move = (step: number) => {
     const status = STATUSES[STATUSES.indexOf(task.status) + step]
     return (
       status && (
         <IconButton
           icon={step < 0 ? ArrowLeft : ArrowRight}
-          label={`Move to ${NAMES[status]}`}
-          onClick={() => run(data.updateTask(task.id, { status }))}
+          label={`Move to ${STATUS_NAMES[status]}`}
+          onClick={() => data.moveTask(task, status)}
         />
       )
     )
   }
-  async function rename(fields: FormData) {
-    await data.updateTask(task.id, { title: String(fields.get('title')).trim() })
-    setEditing(false)
-  }
+  const rename = () =>
+    ask({
+      title: 'Rename the task',
+      body: <input {...TITLE} aria-label="Title" defaultValue={task.title} />,
+      action: 'Save',
+      onConfirm: (fields) => data.renameTask(task, textOf(fields, 'title')),
+    })
+  const remove = () =>
+    ask({ title: `Delete “${task.title}”?`, action: 'Delete', onConfirm: () => data.removeTask(task) })
+  const removePhoto = () =>
+    ask({
+      title: `Remove the photo of “${task.title}”?`,
+      action: 'Remove',
+      onConfirm: () => data.removePhoto(task),
+    })
   return (
-    <article draggable={!isEditing} onDragStart={(event) => event.dataTransfer.setData('task', task.id)}>
+    <article draggable onDragStart={(event) => event.dataTransfer.setData('task', task.id)}>
       {task.hasPhoto && <Photo data={data} task={task} />}
-      {isEditing ? (
-        <Form className="row" onSave={rename}>
-          <input {...TITLE} aria-label="Title" defaultValue={task.title} />
-          <button type="submit">Save</button>
-        </Form>
-      ) : (
-        <h3>{task.title}</h3>
-      )}
+      <h3>{task.title}</h3>
       <footer>
         <Avatar name={task.author} />
         <small className="clip">
@@ -71,12 +80,9 @@ function Card({ data, task }: { data: Data; task: Task }) {
           {task.created.toLocaleDateString(undefined, { month: 'short', day: 'numeric' })}
         </small>
         <div className="actions">
-          <IconButton icon={Pencil} label="Rename" onClick={() => setEditing(!isEditing)} />
-          <IconButton
-            icon={Trash2}
-            label="Delete"
-            onClick={() => confirm(`Delete “${task.title}”?`) && run(data.removeTask(task.id))}
-          />
+          {task.hasPhoto && <IconButton icon={ImageOff} label="Remove photo" onClick={removePhoto} />}
+          <IconButton icon={Pencil} label="Rename" onClick={rename} />
+          <IconButton icon={Trash2} label="Delete" onClick={remove} />
           {move(-1)}
           {move(1)}
         </div>
@@ -88,23 +94,28 @@ function Card({ data, task }: { data: Data; task: Task }) {
 function NewTask({ data, team, status }: { data: Data } & Pick<Task, 'team' | 'status'>) {
   const [file, setFile] = useState<File>()
   async function add(fields: FormData) {
-    const photo = file && (await shrink(file))
-    await data.addTask({ team, status, title: String(fields.get('title')).trim(), photo, hasPhoto: !!photo })
     setFile(undefined)
+    await data.addTask({ team, status, title: textOf(fields, 'title') }, file && (await shrink(file)))
   }
   return (
-    <Form className="inline" onSave={add}>
+    <Form className="inline" isRepeated onSave={add}>
       <input {...TITLE} aria-label="New task" placeholder="Add a task" />
-      {file && <small className="clip">{file.name}</small>}
-      <label className="icon" title="Attach a photo">
-        <ImagePlus />
-        <input
-          type="file"
-          accept="image/*"
-          aria-label="Attach a photo"
-          onChange={(event) => setFile(event.target.files?.[0])}
-        />
-      </label>
+      {file ? (
+        <>
+          <small className="clip">{file.name}</small>
+          <IconButton icon={ImageOff} label="Remove attachment" onClick={() => setFile(undefined)} />
+        </>
+      ) : (
+        <label className="icon" title="Attach a photo">
+          <ImagePlus />
+          <input
+            type="file"
+            accept="image/*"
+            aria-label="Attach a photo"
+            onChange={(event) => setFile(event.target.files?.[0])}
+          />
+        </label>
+      )}
       <IconButton type="submit" icon={Plus} label="Add task" />
     </Form>
   )

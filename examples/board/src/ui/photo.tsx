@@ -1,4 +1,6 @@
-import { type Data, type Task, usePhoto } from '../data.ts'
+import { type Data, usePhoto } from '../data.ts'
+import { UserError } from '../errors.ts'
+import type { Task } from '../schema.ts'
 
 const PIXELS_MAX = 1_200
 
@@ -11,7 +13,7 @@ export function Photo({ data, task }: { data: Data; task: Task }) {
 /** Scales a camera's photo down for the rules' size limit. Encoding it again also removes its GPS position. */
 export async function shrink(file: File): Promise<Uint8Array> {
   const image = await createImageBitmap(file).catch(() => {
-    throw new Error(`${file.name} is not an image that this browser can read.`)
+    throw new UserError(`${file.name} is not an image that this browser can read.`)
   })
   const scale = Math.min(1, PIXELS_MAX / Math.max(image.width, image.height))
   const canvas = new OffscreenCanvas(Math.ceil(image.width * scale), Math.ceil(image.height * scale))

@@ -1,25 +1,26 @@
 import type { RefusedWrite } from 'debros/client'
-import { Check, CloudOff, RefreshCw } from 'lucide-react'
-import { useState } from 'react'
-import { namespace } from '../../debros.json'
+import { Check, CloudOff, type LucideIcon, RefreshCw, TriangleAlert } from 'lucide-react'
 import type { Data } from '../data.ts'
+import { explain } from '../errors.ts'
+import { STATUS_NAMES, type Task } from '../schema.ts'
+import { type Intent, intentOf } from '../writes.ts'
+import { Notice, Notices } from './notice.tsx'
 
 export function Status({ data }: { data: Data }) {
-  const { isConnected, waiting, problem } = data.status
-  // Without a problem, the replica is only catching up.
-  const isOffline = !isConnected && (problem !== undefined || !navigator.onLine)
-  const [Icon, label] = isOffline
-    ? [CloudOff, 'Offline']
-    : waiting > 0 || !isConnected
-      ? [RefreshCw, 'Syncing']
-      : [Check, 'Synced']
+  const [Icon, label] = stateOf(data.status)
   return (
-    <span role="status" className={`status ${label.toLowerCase()}`} title={problem?.message}>
+    <span role="status" className={label === 'Synced' ? 'status synced' : 'status'}>
       <Icon />
       {label}
-      {waiting > 0 && ` · ${waiting} pending`}
+      {data.status.waiting > 0 && ` · ${data.status.waiting} pending`}
     </span>
   )
+}
+
+function stateOf({ isConnected, waiting, refused, problem }: Data['status']): [LucideIcon, string] {
+  if (!navigator.onLine || (!isConnected && problem)) return [CloudOff, 'Offline']
+  if (waiting > 0 || !isConnected) return [RefreshCw, 'Syncing']
+  return refused > 0 ? [TriangleAlert, `${refused} to review`] : [Check, 'Synced']
 }
 
 /** A write can be rejected long after it was made, for example if its author has been removed from the team. */
@@ -28,47 +29,50 @@ export function Problems({ data }: { data: Data }) {
   const isTemporary = problem?.retryable || problem?.code === 'AUTH_REQUIRED' // no token can be fetched offline
   const error =
     data.teams.error ?? data.members.error ?? data.tasks.error ?? (isTemporary ? undefined : problem)
-  const message = closedTables?.[0]?.reason ?? error?.message
-  return (
-    <>
-      {message && (
-        <p className="notice error" role="alert">
-          {message}
-        </p>
-      )}
-      {data.refused.map((write) => (
-        <Rejected key={write.id} data={data} write={write} />
-      ))}
-    </>
-  )
+  const message = closedTables ? 'This version of the app cannot sync. Reload it.' : error && explain(error)
+  const notices = data.refused.map((write) => <Rejected key={write.id} data={data} write={write} />)
+  if (message)
+    notices.unshift(
+      <Notice key="problem" isError>
+        {message}
+      </Notice>,
+    )
+  return <Notices>{notices}</Notices>
 }
 
 function Rejected({ data, write }: { data: Data; write: RefusedWrite }) {
-  const [error, setError] = useState<Error>()
-  const isRejected = write.outcome.kind === 'refused' // otherwise, a retry could apply it twice
-  return (
-    <div className="notice error" role="alert">
-      <p>
-        <b>{isRejected ? 'Not saved' : 'May not have been saved'}:</b> {describe(write)}
-        <small>{(error ?? write.outcome).message}</small>
-      </p>
-      {isRejected && (
-        <button type="button" onClick={() => data.replica.retry(write.id).catch(setError)}>
+  const intent = intentOf(write)
+  const isUnknown = write.outcome.kind === 'unknown' // a retry could apply it twice
+  const obstacle = isUnknown ? 'The server has no record of it. Check the board.' : obstacleTo(intent, data)
+  const actions = (
+    <>
+      {!obstacle && (
+        <button type="button" onClick={() => data.replica.retry(write.id)}>
           Retry
         </button>
       )}
-      <button type="button" onClick={() => data.replica.dismiss([write.id]).catch(setError)}>
+      <button type="button" onClick={() => data.replica.dismiss([write.id])}>
         Dismiss
       </button>
-    </div>
+    </>
+  )
+  return (
+    <Notice isError actions={actions}>
+      <b>{isUnknown ? 'May not have been saved' : 'Not saved'}:</b> {intent.what}
+      <small>
+        {obstacle ?? 'The server rejected it. You may have been signed out, or somebody was faster.'}
+      </small>
+    </Notice>
   )
 }
 
-/** The first string that is not an id is what the user typed. */
-function describe({ statements, timeMs }: RefusedWrite): string {
-  const text = statements[0].positional.find(
-    (value) =>
-      typeof value === 'string' && !value.startsWith(`${namespace}:`) && !/^[\da-f-]{36}$/.test(value),
-  )
-  return text ? `“${text}”` : `your change of ${new Date(timeMs).toLocaleString()}`
+/** Why the write cannot succeed now. The cluster knows only that a rule or a guard has failed. */
+function obstacleTo({ team, seen }: Intent, data: Data): string | undefined {
+  if (team && !data.teams.rows.some(({ id }) => id === team)) return 'You have lost access to this team.'
+  if (!seen) return undefined
+  const task = data.tasks.rows.find(({ id }) => id === seen.id)
+  if (!task) return 'The task is no longer on the board.'
+  const isSame = Object.entries(seen).every(([column, value]) => task[column as keyof Task] === value)
+  if (isSame) return undefined
+  return `The task was changed meanwhile. It is now “${task.title}”, in ${STATUS_NAMES[task.status]}.`
 }
