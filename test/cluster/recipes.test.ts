@@ -166,6 +166,55 @@ test('recipes - splits add up, and only an accepted expense is announced, until 
   ])
 })
 
+test('recipes - a guarded write spares newer work, and merges with other changes', async () => {
+  await newTeam('guards')
+  const ids = ['renamed', 'deleted', 'merged', 'same', 'untouched']
+  for (const id of ids)
+    await as('anna', `INSERT INTO expenses VALUES ('${id}', 'guards', caller(), 'Old', 1, '{"app:anna": 1}')`)
+  const seen = (id: string) => ({ id, title: 'Old', cents: 1 })
+  const outcomes = await offline('anna', async (local) => {
+    await as('server', "UPDATE expenses SET title = 'Theirs' WHERE id IN ('renamed', 'deleted', 'same')")
+    await as('server', `UPDATE expenses SET cents = 2, shares = '{"app:anna": 2}' WHERE id = 'merged'`)
+    const writes = [
+      await recipes.renameExpense(local, seen('renamed'), 'Mine'),
+      await recipes.deleteExpense(local, seen('deleted')),
+      await recipes.renameExpense(local, seen('merged'), 'Mine'),
+      await recipes.renameExpense(local, seen('same'), 'Theirs'),
+      await recipes.deleteExpense(local, seen('untouched')),
+    ]
+    expect((await recipes.renameExpense(local, seen('merged'), 'Late')).results[0].rowsAffected).toBe(0)
+    return writes
+  })
+  expect(outcomes.map(({ kind, code }) => code ?? kind).join()).toBe(
+    'WRITE_CONFLICT,WRITE_CONFLICT,done,done,done',
+  )
+  expect(
+    await as(
+      'server',
+      "SELECT concat_ws(' ', id, title, cents) FROM expenses WHERE team = 'guards' ORDER BY id",
+    ),
+  ).toEqual(['deleted Theirs 1', 'merged Mine 2', 'renamed Theirs 1', 'same Theirs 1'])
+  await as('anna', "DELETE FROM teams WHERE id = 'guards'")
+})
+
+test("recipes - a removed member's delete is only listed after an update", async () => {
+  await newTeam('hidden')
+  for (const id of ['silent', 'listed'])
+    await as('ben', `INSERT INTO expenses VALUES ('${id}', 'hidden', caller(), 'Old', 1, '{"app:ben": 1}')`)
+  const outcomes = await offline('ben', async (local) => {
+    await as('anna', "DELETE FROM members WHERE team = 'hidden' AND person = 'app:ben'")
+    return [
+      await recipes.deleteExpense(local, { id: 'silent', title: 'Old', cents: 1 }),
+      await local.write([
+        "UPDATE expenses SET title = title WHERE id = 'listed'",
+        "DELETE FROM expenses WHERE id = 'listed'",
+      ]),
+    ]
+  })
+  expect(outcomes).toMatchObject([{ kind: 'done', counts: [0] }, { code: 'WRITE_CONFLICT' }])
+  await as('anna', "DELETE FROM teams WHERE id = 'hidden'")
+})
+
 test("recipes - search ranks and highlights the caller's rows", async () => {
   await newTeam('words')
   const add = (id, title) =>
