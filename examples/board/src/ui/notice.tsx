@@ -9,7 +9,7 @@ export function Notice({ isError, children, actions }: NoticeProps) {
   return (
     <div className={isError ? 'notice error' : 'notice'} role={isError ? 'alert' : undefined}>
       <p>{children}</p>
-      {actions}
+      {actions && <div className="buttons">{actions}</div>}
     </div>
   )
 }
