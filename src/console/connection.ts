@@ -13,6 +13,7 @@ const PROBE_PAUSE_MS = 2_000
 /** A stream that is silent for this long is considered dead. Healthy streams send data at least every five seconds. */
 const SILENT_MS = 12_000
 const ROUNDS = { count: 12, pauseMs: 400 }
+const LEADERLESS_RETRIES = 5
 /** The pause between refreshes of the members. It starts short, because a new node may not be ready yet, and doubles. */
 const REFRESH_MS = { first: 500, most: 30_000 }
 const SILENT = 'CALL_TIMEOUT'
@@ -211,6 +212,7 @@ export class Connection {
   ): Promise<Result> {
     const call = this.#newCall()
     let timeouts = 0
+    let leaderless = 0
     return await this.failover.send({
       kind: READS.has(name) ? 'read' : once ? 'unkeyed-write' : 'keyed-write',
       rounds: ROUNDS,
@@ -225,8 +227,12 @@ export class Connection {
           const outcome = 'not-applied'
           if (await this.#renewed(cause, name))
             throw new AttemptFailure('', { outcome, retryAt: 'same-node' })
-          if (cause instanceof CallFailed)
-            throw new AttemptFailure('', { outcome, retryAt: 'nowhere', cause })
+          if (cause instanceof CallFailed) {
+            // An election may end soon, or only this node may be cut off.
+            const isLeaderless = cause.code === 'RAFT_NO_LEADER' && cause.outcome === outcome
+            const mayPass = isLeaderless && ++leaderless <= LEADERLESS_RETRIES
+            throw new AttemptFailure('', { outcome, retryAt: mayPass ? 'next-node' : 'nowhere', cause })
+          }
           // Timeouts get only one round, because all rounds would take minutes.
           const isLast = once || (silence.aborted && ++timeouts >= this.failover.nodes.length)
           const retryAt = isLast ? 'nowhere' : 'next-node'

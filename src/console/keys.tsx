@@ -2,7 +2,7 @@
 
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import { Confirm } from './confirm.tsx'
+import { CloseButton, Confirm } from './confirm.tsx'
 import { CopyAs } from './copy-as.tsx'
 import { Dialog, Field, Form, Input, Line, Listing, msText, Problem, Title } from './parts.tsx'
 import type { Action } from './snippets.ts'
@@ -254,9 +254,7 @@ function KeyDialog({ name, close }: KeyDialogInit): JSX.Element {
               Save
             </button>
           )}
-          <button type="button" onClick={() => close(false)}>
-            Close
-          </button>
+          <CloseButton close={() => close(false)} isEdited={isEdited} />
           {canWrite && name !== undefined && (
             <button type="button" class="danger" disabled={isBusy} onClick={() => setSure(true)}>
               Delete

@@ -62,6 +62,22 @@ async function save(): Promise<void> {
   await page.locator('dialog').waitFor({ state: 'detached' })
 }
 
+test('keys - Close asks before it discards an edit, and a save waits for an election', async () => {
+  await put('draft', 'a')
+  await visit('Keys')
+  await press('draft')
+  await holds('Value', 'a')
+  await field('Value').fill('b')
+  await press('Close')
+  await shows('Discard your changes?')
+  await press('Cancel')
+
+  const json = { error: 'leader not found', code: 'RAFT_NO_LEADER', outcome: 'not-applied', retryable: true }
+  await page.route('**/api/key-put', (route) => route.fulfill({ status: 503, json }), { times: 2 })
+  await save()
+  expect(atob((await stored('draft')).value)).toBe('b')
+})
+
 test('keys - an edit keeps the TTL, unless the TTL is edited', async () => {
   await put('session', 'a', 3_600_000)
   await visit('Keys')
