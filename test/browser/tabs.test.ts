@@ -75,7 +75,10 @@ async function openIn(tab: RemoteTab, owner: string): Promise<void> {
 async function twoTabs(owner = crypto.randomUUID()): Promise<[RemoteTab, RemoteTab]> {
   const first = await open(owner)
   await write(first, 'a')
-  return [first, await open(owner)]
+  const second = await open(owner)
+  // Its first query starts a save. If site data is cleared during one, Chromium can fail with InvalidStateError.
+  await expect.poll(() => second.run('app.shown()')).toEqual(['a'])
+  return [first, second]
 }
 
 /** Waits until the cluster has applied it. A busy machine can make a tab seem suspended for a while. */

@@ -34,6 +34,8 @@ const SAVE_MS = 2_000
 const FIRST_SAVE_MS = 100
 /** The retry delay after a failed save, for example on a full device. */
 const SAVE_AGAIN_MS = 30_000
+/** How long queries wait for a save. A browser can stall its storage, as Chromium does after site data is cleared. */
+const SAVE_WAIT_MS = 5_000
 const CANCELLED = { kind: 'refused', code: 'WRITE_CANCELLED', message: 'the write was cancelled' } as const
 
 export interface WriteResult {
@@ -104,6 +106,8 @@ export class ReplicaHost {
   #saving: Promise<void> | undefined
   /** The latest save. It never rejects, but sets `#saveProblem`. */
   #lastSave: Promise<void> | undefined
+  /** Resolves when the latest save has ended, or has taken too long. */
+  #saveWait: Promise<void> | undefined
   /** Whether rows have changed since the latest save began. */
   #hasUnsavedRows = false
   #saveProblem: unknown
@@ -413,11 +417,13 @@ export class ReplicaHost {
   async #onceSaved<T>(result: T): Promise<T> {
     const canSave = this.#saveProblem === undefined && !this.#lifetime.signal.aborted
     if (this.#hasUnsavedRows && canSave) this.#lastSave = this.#save()
-    await this.#lastSave
+    await this.#saveWait
     return result
   }
 
   async #save(): Promise<void> {
+    const ended = new AbortController()
+    this.#saveWait = this.#sleep(SAVE_WAIT_MS, ended.signal).catch(() => {})
     this.#hasUnsavedRows = false
     try {
       await this.#parts.state.save()
@@ -426,6 +432,8 @@ export class ReplicaHost {
       this.#hasUnsavedRows = true
       this.#saveProblem = error
       this.#notifyWatchers()
+    } finally {
+      ended.abort()
     }
   }
 

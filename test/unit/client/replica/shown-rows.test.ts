@@ -56,3 +56,13 @@ test('replica - a full device still shows new rows, and reports that it cannot s
     expect(await texts(replica)).toEqual(['a', 'b'])
     await world.until(replica, ({ problem }) => problem?.code === 'REPLICA_STORAGE_FULL')
   }))
+
+test('replica - stalled storage delays a query, but does not block it', () =>
+  run(async ({ storage }) => {
+    const replica = await openInStep()
+    const stall = Promise.withResolvers<void>()
+    vi.spyOn(storage.files.pages, 'flush').mockReturnValue(stall.promise)
+    await receive('a')
+    expect(await texts(replica)).toEqual(['a'])
+    stall.resolve()
+  }))
