@@ -36,13 +36,10 @@ export function useRunSql(): (body: SqlRequest, signal?: AbortSignal) => Promise
   const { connection } = useShared()
   const { user } = useActing()
   return useCallback(
-    (body, signal) => {
+    ({ readOnly = true, ...body }, signal) => {
       const statements = body.statements.map((one) => ({ ...one, sql: withStrictNames(one.sql) }))
-      return connection.call(
-        user ? 'dry-run' : 'sql',
-        { readOnly: true, ...body, statements, user },
-        { signal, slow: true },
-      )
+      const name = user ? 'dry-run' : readOnly ? 'query' : 'sql'
+      return connection.call(name, { ...body, readOnly, statements, user }, { signal, slow: true })
     },
     [connection, user],
   )

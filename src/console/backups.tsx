@@ -260,8 +260,8 @@ function Loss({ kind, tables, present, namespace }: Examined & { readonly namesp
   if (kind === 'text') {
     return (
       <p class="notice warning">
-        The SQL dump has no syntax errors. It will run on the current database in one transaction, so if a
-        statement fails, nothing changes.
+        This SQL dump will run on the current database in one transaction, so if a statement fails, nothing
+        changes.
       </p>
     )
   }

@@ -21,7 +21,7 @@ const SILENT = 'CALL_TIMEOUT'
 const UNREADABLE = 'REQUEST_INVALID'
 /** Calls that change no data, so their outcome is never unknown, even if a response is lost. */
 const READS = new Set(
-  'access app app-logs archive backup challenge changes dry-run export health key keys log-in refresh requests restore-point rules session subscribe topics'.split(
+  'access app app-logs archive backup challenge changes dry-run export health key-get keys log-in query refresh requests restore-point rules session subscribe topics'.split(
     ' ',
   ),
 )

@@ -40,17 +40,19 @@ export async function planDelete(
   const blockers = all.filter(([, kind]) => kind === 'blocker')
   if (error || blockers.length > 0)
     return {
-      effects: blockers.map((one) => sentenceOf(one)),
+      effects: blockers.map(sentenceOf),
       error: error ?? 'FOREIGN KEY constraint failed',
     }
 
   const counted = all.flatMap(([name, kind, column, total]) => {
     const count = name === table.name && kind === 'delete' ? total - rows.length : total
-    return count > 0 ? sentenceOf([name, kind, column, count], mayReplace) : []
+    return count > 0 ? sentenceOf([name, kind, column, count]) : []
   })
   const uncounted = virtual.map(
     ({ name }) => `A trigger may change the virtual table ${name}, where changes cannot be counted.`,
   )
+  if (mayReplace && all.some(([, kind]) => kind === 'insert' || kind === 'update' || kind === 'null'))
+    uncounted.push('These changes may replace other rows, which cannot be counted.')
   return {
     effects: [...counted, ...uncounted],
     statements: [sameSchema, ...recorded, assertSame(`(${EFFECTS})`, json)],
@@ -129,11 +131,11 @@ function plain(sql: string): Statement {
   return { sql, args: [] }
 }
 
-function sentenceOf([table, kind, column, count]: Effect, mayReplace = false): string {
+function sentenceOf([table, kind, column, count]: Effect): string {
   const rows = countText(count, 'row')
   return {
     delete: `This also deletes ${rows} from ${table}.`,
-    insert: `This ${mayReplace ? 'inserts or replaces' : 'inserts'} ${rows} in ${table}.`,
+    insert: `This inserts ${rows} in ${table}.`,
     null: `This sets ${table}.${column} to NULL in ${rows}.`,
     update: `This changes ${table}.${column} in ${rows}.`,
     orphan: `${rows} will lose ${count === 1 ? 'its' : 'their'} parent in ${table} (${column}), because foreign keys are off.`,

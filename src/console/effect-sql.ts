@@ -83,6 +83,7 @@ function orphansOf(
 
 /** The start of a statement that records a change of `row`. The kind and the column must follow. */
 function recordOf({ name, key }: Table, row: string): string {
-  const id = key.map((column) => `quote(${row}.${column})`).join(" || ',' || ")
+  // quote() stops at a NUL, and hex() does not tell types apart.
+  const id = key.map((column) => `quote(${row}.${column}) || hex(${row}.${column})`).join(" || ',' || ")
   return `INSERT INTO console_changes SELECT ${quoteString(name)}, ${id}`
 }

@@ -156,7 +156,7 @@ function KeyDialog({ name, close }: KeyDialogInit): JSX.Element {
   }
   useEffect(() => {
     if (name === undefined) return
-    connection.call<{ entry?: Entry }>('key', { key: name }).then(
+    connection.call<{ entry?: Entry }>('key-get', { key: name }).then(
       ({ entry }) => {
         if (entry === undefined) return setProblem('This key no longer exists.')
         setStored(entry)
@@ -191,7 +191,7 @@ function KeyDialog({ name, close }: KeyDialogInit): JSX.Element {
     if (bytes === undefined) throw new Error(NOT_HEX)
     // A write replaces the TTL. Read what remains of it now, so that the time spent editing does not extend it.
     const keepsTtl = name !== undefined && typedSeconds === undefined
-    const current = keepsTtl ? await connection.call<{ entry?: Entry }>('key', { key: name }) : undefined
+    const current = keepsTtl ? await connection.call<{ entry?: Entry }>('key-get', { key: name }) : undefined
     await connection.call('key-put', {
       key: name ?? toBase64(new TextEncoder().encode(key)),
       value: toBase64(bytes),

@@ -6,6 +6,7 @@ import { ImportButton } from './import.tsx'
 import { Problem } from './parts.tsx'
 import { isInternal } from './sign-in-tables.ts'
 import { useSchema } from './state.tsx'
+import { useOwnKey } from './stored.ts'
 import { Structure } from './structure.tsx'
 import { TableRows } from './table-rows.tsx'
 import type { Selection, Table } from './table-sql.ts'
@@ -15,8 +16,8 @@ import { Text } from './values.tsx'
  * Returns the selected table and filter. The filter is never read from the URL, because a crafted link could then run
  * SQL.
  */
-function currentSelection(): Selection {
-  return history.state ?? { table: decoded(location.hash.split('/')[2] ?? ''), filter: '' }
+function currentSelection(ownKey: string): Selection {
+  return history.state?.[ownKey] ?? { table: decoded(location.hash.split('/')[2] ?? ''), filter: '' }
 }
 
 /** A name that was typed into the address may have a bare `%`. */
@@ -31,7 +32,8 @@ function decoded(name: string): string {
 export function Tables(): JSX.Element {
   const { tables, problem, reload } = useSchema()
   const { user } = useActing()
-  const [selection, setSelection] = useState(currentSelection)
+  const ownKey = useOwnKey('selection')
+  const [selection, setSelection] = useState(() => currentSelection(ownKey))
   const [tab, setTab] = useState('Rows')
   const [isListed, setListed] = useState(true)
   const [visit, setVisit] = useState(0)
@@ -41,20 +43,20 @@ export function Tables(): JSX.Element {
   const first = own.find(({ columns }) => columns.length > 0) ?? own[0] ?? internal[0]
   const table = selection.table === '' ? first : tables?.find(({ name }) => name === selection.table)
   const show = useCallback(() => {
-    setSelection(currentSelection())
+    setSelection(currentSelection(ownKey))
     setVisit((count) => count + 1)
-  }, [])
+  }, [ownKey])
   useEffect(() => {
     addEventListener('popstate', show)
     return () => removeEventListener('popstate', show)
   }, [show])
   const open = (next: Selection): void => {
-    history.pushState(next, '', `#/tables/${encodeURIComponent(next.table)}`)
+    history.pushState({ [ownKey]: next }, '', `#/tables/${encodeURIComponent(next.table)}`)
     show()
   }
   /** Stores the filter in the history entry, where Back and a reload find it. */
   const keep = (next: Selection): void => {
-    history.replaceState(next, '')
+    history.replaceState({ [ownKey]: next }, '')
     setSelection(next)
   }
   const list = (label: string, some: readonly Table[]): JSX.Element => (

@@ -116,6 +116,27 @@ describe('console deletes', { tags: ['ci'] }, () => {
       ['This also deletes 2 rows from log.', 'This inserts 2 rows in log.', CASCADE, SET_NULL],
     ],
     [
+      'keys that differ only after a NUL',
+      {
+        more: `CREATE TABLE log (what PRIMARY KEY, member REFERENCES members ON DELETE CASCADE) WITHOUT ROWID;
+          INSERT INTO log VALUES ('a' || char(0) || 1, 1), ('a' || char(0) || 2, 1)`,
+      },
+      ['This also deletes 2 rows from log.', CASCADE, SET_NULL],
+    ],
+    [
+      'an update that replaces a row',
+      {
+        more: `CREATE TABLE log (place UNIQUE ON CONFLICT REPLACE); INSERT INTO log VALUES (1), (2);
+          CREATE TRIGGER logged AFTER DELETE ON members BEGIN UPDATE log SET place = 1 WHERE place = 2; END`,
+      },
+      [
+        'This changes log.place in 1 row.',
+        CASCADE,
+        SET_NULL,
+        expect.stringContaining('may replace other rows'),
+      ],
+    ],
+    [
       'a trigger that writes to a virtual table',
       {
         more: `CREATE VIRTUAL TABLE log USING fts5 (what);

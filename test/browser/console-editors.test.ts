@@ -196,5 +196,5 @@ test("console editors - keep a key's line ends", { tags: 'ci' }, async () => {
   await field('Value').fill('a\nbc')
   await press('Save')
   await shows('Saved')
-  expect(atob((await call('key', { key })).entry.value)).toBe('a\r\nbc')
+  expect(atob((await call('key-get', { key })).entry.value)).toBe('a\r\nbc')
 })

@@ -145,6 +145,9 @@ test('backup - only a whole dump is offered for a restore', async () => {
   for (const [text, problem] of [
     ['', 'no statements'],
     ['id,body\n1,milk\n', 'near "id": syntax error'],
+    ['commit,author\n1,ann\n', 'near ",": syntax error'],
+    ['BEGIN;\nCOMMIT;\n', 'no statements'],
+    ['alter,name\n1,ann\n', 'near ",": syntax error'],
     ['-- nothing\nPRAGMA foreign_keys=OFF;\n', 'no statements'],
     [DUMP.slice(0, DUMP.indexOf("ne')")), 'unrecognized token'],
     [DUMP.slice(0, DUMP.indexOf("'one")), 'incomplete input'],
@@ -156,7 +159,7 @@ test('backup - only a whole dump is offered for a restore', async () => {
   }
   await photograph(page, 'restore-rejected')
   await choose(`${DUMP}ALTER TABLE restored ALTER COLUMN a TO a TEXT;`)
-  await shows('has no syntax errors')
+  await shows('This SQL dump will run')
   await photograph(page, 'restore-accepted')
   await press('Run the SQL dump')
   await shows('Restored a.sql')

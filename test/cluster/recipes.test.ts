@@ -182,7 +182,8 @@ test('recipes - a guarded write spares newer work, and merges with other changes
       await recipes.renameExpense(local, seen('same'), 'Theirs'),
       await recipes.deleteExpense(local, seen('untouched')),
     ]
-    expect((await recipes.renameExpense(local, seen('merged'), 'Late')).results[0].rowsAffected).toBe(0)
+    await expect(recipes.renameExpense(local, seen('merged'), 'Late')).rejects.toThrow('stale')
+    expect(local.status.waiting).toBe(writes.length)
     return writes
   })
   expect(outcomes.map(({ kind, code }) => code ?? kind).join()).toBe(
@@ -197,21 +198,18 @@ test('recipes - a guarded write spares newer work, and merges with other changes
   await as('anna', "DELETE FROM teams WHERE id = 'guards'")
 })
 
-test("recipes - a removed member's delete is only listed after an update", async () => {
+test("recipes - a removed member's delete is only listed if it is guarded", async () => {
   await newTeam('hidden')
   for (const id of ['silent', 'listed'])
     await as('ben', `INSERT INTO expenses VALUES ('${id}', 'hidden', caller(), 'Old', 1, '{"app:ben": 1}')`)
   const outcomes = await offline('ben', async (local) => {
     await as('anna', "DELETE FROM members WHERE team = 'hidden' AND person = 'app:ben'")
     return [
-      await recipes.deleteExpense(local, { id: 'silent', title: 'Old', cents: 1 }),
-      await local.write([
-        "UPDATE expenses SET title = title WHERE id = 'listed'",
-        "DELETE FROM expenses WHERE id = 'listed'",
-      ]),
+      await local.write("DELETE FROM expenses WHERE id = 'silent'"),
+      await recipes.deleteExpense(local, { id: 'listed', title: 'Old', cents: 1 }),
     ]
   })
-  expect(outcomes).toMatchObject([{ kind: 'done', counts: [0] }, { code: 'WRITE_CONFLICT' }])
+  expect(outcomes).toMatchObject([{ kind: 'done', counts: [0] }, { code: 'SQL_FAILED' }])
   await as('anna', "DELETE FROM teams WHERE id = 'hidden'")
 })
 

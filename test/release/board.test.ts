@@ -113,6 +113,16 @@ describe('board', { tags: ['release'], timeout: 300_000 }, () => {
     await ben.screenshot('rename')
     await ben.hasStatus('Synced')
     expect(await savedTitles()).toEqual(['Logo in red'])
+
+    // A write that was called "not saved" must not apply once its guard holds again.
+    await ben.goOffline()
+    await ben.enter('Title', 'Logo in green')
+    await ben.dialog.getByText('somebody has just changed').waitFor()
+    await anna.rename('Logo in red', 'Logo')
+    await anna.hasStatus('Synced')
+    await ben.goOnline()
+    await ben.hasStatus('Synced')
+    expect(await savedTitles()).toEqual(['Logo'])
   })
 
   test('deleting an account needs its password, if it has one', async () => {

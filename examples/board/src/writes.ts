@@ -13,6 +13,11 @@ import type { User } from './session.ts'
 /** Describes a write in case it is rejected, when its rows may have left the device. `seen` is the task as it was. */
 export type Intent = { what: string; team?: string; seen?: Partial<Task> }
 
+type Query = BatchItem<'sqlite'>
+
+/** Fails a write whose guard already finds no row on this device. It must not be queued, or it could still apply later. */
+const MUST_HAVE_CHANGED = sql`SELECT json_extract(0, iif(changes(), '$', 'stale'))`
+
 export function intentOf({ statements: [first] }: RefusedWrite): Intent {
   return first?.sql === 'SELECT ?' ? JSON.parse(String(first.positional[0])) : { what: 'Earlier changes' }
 }
@@ -22,10 +27,18 @@ export function writesOf(replica: LocalReplica, client: NetworkClient, { id: per
   const member = (team: string, email: string) => and(eq(members.team, team), eq(members.email, email))
   const join = (team: string) => db.update(members).set({ person }).where(member(team, email))
 
-  async function write(intent: Intent, ...queries: BatchItem<'sqlite'>[]): Promise<void> {
-    const [, first] = await db.batch([db.run(sql`SELECT ${JSON.stringify(intent)}`), ...queries])
-    if (first.rowsAffected === 0)
+  async function write(intent: Intent, first: Query, ...rest: Query[]): Promise<void> {
+    try {
+      await db.batch([
+        db.run(sql`SELECT ${JSON.stringify(intent)}`),
+        first,
+        db.run(MUST_HAVE_CHANGED),
+        ...rest,
+      ])
+    } catch (error) {
+      if (!String(error).includes('stale')) throw error
       throw new UserError('Not saved: somebody has just changed or deleted this. Have a look first.')
+    }
   }
 
   return {
@@ -44,11 +57,12 @@ export function writesOf(replica: LocalReplica, client: NetworkClient, { id: per
     async removeTeam({ id }: Team) {
       if (!replica.status.isConnected || replica.status.waiting > 0)
         throw new UserError('You can delete a team only while the board is online and synced.')
-      try {
-        await drizzle(client.database()).delete(teams).where(eq(teams.id, id))
-      } catch {
+      const deleting = drizzle(client.database()).delete(teams).where(eq(teams.id, id))
+      const { rowsAffected } = await deleting.catch(() => {
         throw new UserError('The server did not confirm, so the team may or may not be deleted.')
-      }
+      })
+      if (rowsAffected === 0)
+        throw new UserError('Nothing was deleted: the team is gone, or no longer yours.')
     },
 
     invite: ({ id, name }: Team, email: string) =>

@@ -60,8 +60,6 @@ export const SQL = z.object({
   statements: STATEMENTS,
   level: z.enum(['none', 'weak', 'linearizable', 'strong', 'auto']).default('linearizable'),
   transaction: z.boolean().default(false),
-  /** Whether to reject statements that write. */
-  readOnly: z.boolean().default(false),
   /** Whether a whole REAL is sent as `{ real }`, rather than as a number. */
   typed: z.boolean().optional(),
   cutAt: z.int().positive().optional(),
@@ -96,31 +94,16 @@ const CHANGES = z.object({ tables: z.array(z.string()).optional(), from: z.strin
 const TOPIC = z.object({ topic: z.string() })
 
 export const DATA_CALLS: ConsoleRoutes = {
-  sql: rawCall(SQL, async ({ node, body, options }) => {
-    const { level, transaction } = body
-    const began = performance.now()
-    const requestOptions = {
-      ...options,
-      level,
-      transaction,
-      timeoutMs: SQL_TIMEOUT_MS,
-      ownCounts: true,
-      allRows: true,
-    }
-    const method = body.readOnly ? 'query' : 'request'
-    const { results, servedBy, raftIndex } = await node.database[method](statementsOf(body), requestOptions)
-    const shown = results.map((result) => toResult(result, body))
-    const answer: SqlAnswer = { results: shown, servedBy, ms: performance.now() - began }
-    if (!fitsAsJson(answer)) throw tooLargeAsJson(raftIndex === undefined ? 'not-applied' : 'unknown')
-    return { ...json(answer), heldBytes: resultBytes(results), mustBeSent: raftIndex !== undefined }
-  }),
+  sql: rawCall(SQL, (given) => runSql('request', given)),
+  /** Rejects statements that write. It is a call of its own, because an older node would ignore an option. */
+  query: rawCall(SQL, (given) => runSql('query', given)),
   transaction: rawCall(TRANSACTION, runInTransaction),
   keys: call(LIST, async ({ node, body, options }) => {
     const { entries, cursor } = await node.storage.list({ ...options, ...body })
     const shown = entries.map((entry) => toEntry(entry, LISTED_VALUE_BYTES))
     return { entries: shown, cursor: cursor && toBase64(cursor) }
   }),
-  key: call(KEY, async ({ node, body, options }) => {
+  'key-get': call(KEY, async ({ node, body, options }) => {
     // Only a listing has the remaining TTL. A key sorts first among those that begin with it.
     const [entry] = (await node.storage.list({ ...options, prefix: body.key, limit: 1 })).entries
     return { entry: entry && body.key.equals(entry.key) ? toEntry(entry) : undefined }
@@ -158,6 +141,27 @@ export const DATA_CALLS: ConsoleRoutes = {
     const subscription = await node.pubsub.subscribe(body.topic, { ...options, presence: true })
     return streamLines(subscription, topicLine, options.signal, '{"type":"live"}')
   }),
+}
+
+async function runSql(
+  method: 'query' | 'request',
+  { node, body, options }: ConsoleCall<z.output<typeof SQL>>,
+): Promise<HttpReply> {
+  const { level, transaction } = body
+  const began = performance.now()
+  const requestOptions = {
+    ...options,
+    level,
+    transaction,
+    timeoutMs: SQL_TIMEOUT_MS,
+    ownCounts: true,
+    allRows: true,
+  }
+  const { results, servedBy, raftIndex } = await node.database[method](statementsOf(body), requestOptions)
+  const shown = results.map((result) => toResult(result, body))
+  const answer: SqlAnswer = { results: shown, servedBy, ms: performance.now() - began }
+  if (!fitsAsJson(answer)) throw tooLargeAsJson(raftIndex === undefined ? 'not-applied' : 'unknown')
+  return { ...json(answer), heldBytes: resultBytes(results), mustBeSent: raftIndex !== undefined }
 }
 
 /** Handles a `TransactionRequest`, from the console or from the SQL shell. */

@@ -17,6 +17,8 @@ const USER = z.object({ caller: z.string().default(''), claims: z.array(z.string
 const DRY_RUN = SQL.extend({
   user: USER.prefault({}),
   setup: STATEMENTS.optional(),
+  /** Whether to reject statements that write. */
+  readOnly: z.boolean().default(false),
 })
 const EXPORT = z.object({ sql: z.string(), user: USER.optional() })
 const CURSORS = z.object({ cursors: z.record(z.string(), z.number()).default({}) })

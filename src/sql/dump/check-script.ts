@@ -17,10 +17,12 @@ export function checkScript(text: BlockFile, empty: Connection): void {
   for (const { segment, refusal } of loadedSegments(partsOf(text), 'current')) {
     if (refusal !== undefined) throw new StatementError(refusal)
     const { verb, sql } = segment
-    isBlank &&= verb === 'pragma'
-    if (verb === 'begin' || verb === 'commit' || verb === 'end') isInTransaction = verb === 'begin'
+    const isControl = verb === 'begin' || verb === 'commit' || verb === 'end'
+    isBlank &&= verb === 'pragma' || isControl
+    if (isControl) isInTransaction = verb === 'begin'
     // SQLite runs some PRAGMAs while it compiles them, and cannot parse ALTER COLUMN.
-    else if (verb !== 'pragma' && verb !== 'alter') checkSyntax(sql, empty)
+    const isAlter = verb === 'alter' && /\btable\b/i.test(sql)
+    if (verb !== 'pragma' && !isAlter) checkSyntax(sql, empty)
   }
   if (isInTransaction) throw new StatementError('it ends before its COMMIT, so it may be cut off')
   if (isBlank) throw new StatementError('it has no statements to restore')

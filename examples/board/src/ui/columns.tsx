@@ -95,7 +95,12 @@ function NewTask({ data, team, status }: { data: Data } & Pick<Task, 'team' | 's
   const [file, setFile] = useState<File>()
   async function add(fields: FormData) {
     setFile(undefined)
-    await data.addTask({ team, status, title: textOf(fields, 'title') }, file && (await shrink(file)))
+    try {
+      await data.addTask({ team, status, title: textOf(fields, 'title') }, file && (await shrink(file)))
+    } catch (error) {
+      setFile((newer) => newer ?? file)
+      throw error
+    }
   }
   return (
     <Form className="inline" isRepeated onSave={add}>
