@@ -17,6 +17,8 @@ export interface Edit {
   readonly row: SheetRow
   readonly column: Column
   readonly text: string
+  /** The edit of this cell that was still being saved when editing began. */
+  readonly corrects?: Edit | undefined
   /** Why it was not saved. */
   readonly outcome?: Outcome
 }
@@ -40,13 +42,18 @@ export function useCellEdits(table: Table, onSaved: (row: SheetRow | undefined) 
     const next = successors.get(row)
     return next ? latest(next) : row
   }
+  /** The value that each edit left in its cell. */
+  const values = useRef(new WeakMap<Edit, Cell>()).current
   const isClosed = useIsClosed()
-  const replace = ({ row, column }: Edit, ...next: Edit[]): void =>
-    setUnsaved((all) => [...all.filter((one) => !isAt(one, row, column)), ...next])
+  /** Does nothing if a correction has taken the edit's place. */
+  const replace = (edit: Edit, ...next: Edit[]): void =>
+    setUnsaved((all) => all.flatMap((one) => (one === edit ? next : one)))
 
-  async function write({ row, column, text }: Edit): Promise<Outcome> {
+  async function write(edit: Edit): Promise<Outcome> {
+    const { row, column, text, corrects } = edit
     const at = table.columns.indexOf(column)
-    const seen: Cell = row.cells[at] ?? null
+    const seen: Cell = (corrects ? values.get(corrects) : row.cells[at]) ?? null
+    values.set(edit, seen)
     const to = cellOfText(text, column, seen)
     if (to === seen) return { kind: 'done' }
     if (connection.namespace !== session.namespace)
@@ -56,13 +63,14 @@ export function useCellEdits(table: Table, onSaved: (row: SheetRow | undefined) 
     if (outcome.kind === 'done') {
       const stored = outcome.cells && { ...known, cells: outcome.cells }
       if (stored) successors.set(known, stored)
+      values.set(edit, stored ? (stored.cells[at] ?? null) : to)
       onSaved(stored)
     }
     if (outcome.kind === 'error' && outcome.isInDoubt) onSaved(undefined)
     return outcome
   }
   function commit(edit: Edit): void {
-    replace(edit, edit)
+    setUnsaved((all) => [...all.filter((one) => !isAt(one, edit.row, edit.column)), edit])
     // Makes the browser ask before a reload drops the edit.
     const hold = (event: Event): void => event.preventDefault()
     addEventListener('beforeunload', hold)
@@ -74,7 +82,9 @@ export function useCellEdits(table: Table, onSaved: (row: SheetRow | undefined) 
       else if (outcome.kind === 'error') say(`${table.name}.${edit.column.name}: ${outcome.message}`, true)
     })
   }
-  return { unsaved, commit, discard: (edit) => replace(edit) }
+  const discard = ({ row, column }: Edit): void =>
+    setUnsaved((all) => all.filter((one) => one.outcome === undefined || !isAt(one, row, column)))
+  return { unsaved, commit, discard }
 }
 
 export function isAt(edit: Edit, row: SheetRow, column: Column): boolean {

@@ -256,7 +256,7 @@ function KeyDialog({ name, close }: KeyDialogInit): JSX.Element {
           )}
           <CloseButton close={() => close(false)} isEdited={isEdited} />
           {canWrite && name !== undefined && (
-            <button type="button" class="danger" disabled={isBusy} onClick={() => setSure(true)}>
+            <button type="button" class="danger" disabled={isBusy || isLoading} onClick={() => setSure(true)}>
               Delete
             </button>
           )}
@@ -269,7 +269,7 @@ function KeyDialog({ name, close }: KeyDialogInit): JSX.Element {
           label="Confirm delete"
           close={() => setSure(false)}
           run={async () => {
-            await connection.call('key-delete', { key: name })
+            await connection.call('key-delete', { key: name, revision: stored?.revision })
             say('Deleted')
             close(true)
           }}

@@ -83,12 +83,19 @@ export function Sheet(init: SheetInit): JSX.Element {
     const isEditing = editing !== undefined && isAt(editing, row, column)
     const parent = referencedBy(table, row.cells, x)
     function edit(replaces: boolean): void {
-      if (!hasKey || isSaving) return
+      if (!hasKey) return
       // Not after a reload, which makes new keys: another row may have this id by then.
-      const rejected = unsaved?.row.key === row.key ? unsaved.text : undefined
+      const typed = unsaved?.row.key === row.key ? unsaved.text : undefined
       const needsField = isCut(cell) || classOfText('', column, cell) === 'bytes' || timestampOf(cell, about)
       if (!edits || column.isGenerated || needsField) openRow(row, column.name)
-      else setEditing({ row, column, replaces, text: rejected ?? textOfCell(cell) })
+      else
+        setEditing({
+          row,
+          column,
+          replaces,
+          text: typed ?? textOfCell(cell),
+          corrects: isSaving ? unsaved : undefined,
+        })
     }
     function move([down, right]: Step, extendsSelection: boolean): void {
       focus(y + down, x + right)

@@ -78,6 +78,18 @@ test('keys - Close asks before it discards an edit, and a save waits for an elec
   expect(atob((await stored('draft')).value)).toBe('b')
 })
 
+test('keys - Delete spares a value that the user has not seen', async () => {
+  await put('shared', 'a')
+  await visit('Keys')
+  await press('shared')
+  await holds('Value', 'a')
+  await put('shared', 'newer')
+  await press('Delete')
+  await press('Confirm delete')
+  await shows('modified concurrently')
+  expect(atob((await stored('shared')).value)).toBe('newer')
+})
+
 test('keys - an edit keeps the TTL, unless the TTL is edited', async () => {
   await put('session', 'a', 3_600_000)
   await visit('Keys')

@@ -143,6 +143,15 @@ describe('console grid', { tags: 'ci', timeout: 90_000 }, () => {
     ])
   })
 
+  test('queues a correction of a cell that is still being saved', async () => {
+    const held = Promise.withResolvers<void>()
+    await page.route('**/api/sql', (route) => held.promise.then(() => route.continue()))
+    await cell(3, 2).click()
+    await keys('X Enter ArrowUp Enter Y Enter ArrowUp Enter Escape Enter Z Enter')
+    held.resolve()
+    await holds('SELECT customer FROM orders WHERE id = 3', [['XYZ']])
+  })
+
   test('copies and pastes, saves on a click elsewhere, and opens long values in the dialog', async () => {
     await cell(1, 2).press('Control+c')
     await shows('Copied')

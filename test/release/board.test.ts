@@ -167,18 +167,8 @@ describe('board', { tags: ['release'], timeout: 300_000 }, () => {
     await anna.page.getByText('signed out with unsaved changes').waitFor()
     expect(await savedTitles()).toEqual(['Logo', 'Venue'])
     await anna.signIn(NEW_PASSWORD)
-    // The sign-out may have come before the writes were sent. Then they are still pending, and need no retry.
-    await anna.page
-      .getByRole('status')
-      .getByText(/Synced|3 to review/)
-      .waitFor()
-    await anna.card('Logo').waitFor()
-    await anna.screenshot('retry')
-    for (let left = (await anna.alerts()).length; left > 0; left--) {
-      await anna.button('Retry').first().click()
-      await expect.poll(() => anna.alerts()).toHaveLength(left - 1)
-    }
     await expect.poll(savedTitles).toEqual(['Logo', 'Vegan menu'])
+    await anna.hasStatus('Synced')
   })
 
   test('a deleted account leaves its other devices, with any unsent writes', async () => {
@@ -400,9 +390,30 @@ describe('board', { tags: ['release'], timeout: 300_000 }, () => {
     await anna.screenshot('delete-team')
     await anna.goOnline()
     await anna.page.locator('.status.synced').waitFor()
+    await ben.add('Unseen')
+    await ben.hasStatus('Synced')
+    await anna.button('Delete for good').click()
+    await anna.dialog.getByText('the team has just changed').waitFor()
+    await anna.button('Cancel').click()
+    await anna.card('Unseen').waitFor()
+    await anna.button('Delete team').click()
     await anna.button('Delete for good').click()
     for (const { page } of [anna, ben]) await page.getByText('No teams yet').waitFor()
     expect(await savedTitles()).toEqual([])
+  })
+
+  test('a deletion that is under way offers no Cancel, and does not wait for the connection', async () => {
+    const anna = await ownerOf(['Logo'])
+    await anna.button('Delete team').click()
+    await anna.page.context().setOffline(true)
+    await anna.button('Delete for good').click()
+    await anna.button('Cancel').click({ trial: true }) // waits until it is enabled
+    expect((await anna.alerts()).join()).toMatch(/may or may not be deleted|only while the board is online/)
+    await anna.button('Cancel').click()
+    await anna.goOnline()
+    await anna.add('Venue')
+    await anna.hasStatus('Synced')
+    expect(await savedTitles()).toEqual(['Logo', 'Venue'])
   })
 
   test('a double click acts once, and confirms nothing', async () => {

@@ -54,15 +54,19 @@ export function writesOf(replica: LocalReplica, client: NetworkClient, { id: per
       return write({ what, team: team.id }, db.update(teams).set({ name }).where(asSeen))
     },
     /** Goes straight to the cluster: sent later, it would delete work that the owner has never seen. */
-    async removeTeam({ id }: Team) {
+    async removeTeam({ id }: Team, taskCount: number) {
       if (!replica.status.isConnected || replica.status.waiting > 0)
         throw new UserError('You can delete a team only while the board is online and synced.')
-      const deleting = drizzle(client.database()).delete(teams).where(eq(teams.id, id))
-      const { rowsAffected } = await deleting.catch(() => {
-        throw new UserError('The server did not confirm, so the team may or may not be deleted.')
-      })
-      if (rowsAffected === 0)
-        throw new UserError('Nothing was deleted: the team is gone, or no longer yours.')
+      const remove =
+        'DELETE FROM teams WHERE id = ?1 AND (SELECT count(*) FROM tasks WHERE team = ?1) = ?2 RETURNING id'
+      const { values } = await client
+        .database()
+        .query(remove, [id, taskCount], { timeoutMs: 5_000 })
+        .catch(() => {
+          throw new UserError('The server did not confirm, so the team may or may not be deleted.')
+        })
+      if (values.length === 0)
+        throw new UserError('Not deleted: the team has just changed. Have a look first.')
     },
 
     invite: ({ id, name }: Team, email: string) =>

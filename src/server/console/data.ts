@@ -113,17 +113,16 @@ export const DATA_CALLS: ConsoleRoutes = {
       await node.storage.put(key, value, { ...options, ...ttl })
       return {}
     }
-    const expected: KvExpectation = revision === 0 ? { kind: 'absent' } : { kind: 'revision', revision }
-    const operation = { key, expected, value, ...ttl }
-    const result = await node.storage.compareAndSwap(operation, { ...options, hidesEntries: true })
-    if (result.kind === 'applied') return { revision: result.revision }
-    const text = revision === 0 ? 'the key already exists' : 'the key was modified concurrently; reopen it'
-    throw new DebrosError('REQUEST_INVALID', text)
+    return await swap(node, { key, value, ...ttl }, revision, options)
   }),
-  'key-delete': call(KEY, async ({ node, body, options }) => {
-    await node.storage.delete(body.key, options)
-    return {}
-  }),
+  'key-delete': call(
+    KEY.extend({ revision: z.int().positive().optional() }),
+    async ({ node, body: { key, revision }, options }) => {
+      if (revision !== undefined) return await swap(node, { key, value: undefined }, revision, options)
+      await node.storage.delete(key, options)
+      return {}
+    },
+  ),
   changes: rawCall(CHANGES, async ({ node, body: { tables, from }, options, check }) => {
     check('read', { kind: 'database' })
     const feed = await node.database.changes({ tables }, { ...options, from })
@@ -141,6 +140,20 @@ export const DATA_CALLS: ConsoleRoutes = {
     const subscription = await node.pubsub.subscribe(body.topic, { ...options, presence: true })
     return streamLines(subscription, topicLine, options.signal, '{"type":"live"}')
   }),
+}
+
+/** Writes or deletes a key, unless it has changed since the user saw `revision`. */
+async function swap(
+  node: ConsoleCall<unknown>['node'],
+  write: { readonly key: Uint8Array; readonly value: Uint8Array | undefined },
+  revision: number,
+  options: ConsoleCall<unknown>['options'],
+): Promise<object> {
+  const expected: KvExpectation = revision === 0 ? { kind: 'absent' } : { kind: 'revision', revision }
+  const result = await node.storage.compareAndSwap({ ...write, expected }, { ...options, hidesEntries: true })
+  if (result.kind === 'applied') return { revision: result.revision }
+  const text = revision === 0 ? 'the key already exists' : 'the key was modified concurrently; reopen it'
+  throw new DebrosError('REQUEST_INVALID', text)
 }
 
 async function runSql(

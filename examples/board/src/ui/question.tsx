@@ -24,13 +24,26 @@ function Dialog({ title, body, action, onConfirm, onClose }: Question & { onClos
   const dialog = useRef<HTMLDialogElement>(null)
   useEffect(() => dialog.current?.showModal(), [])
   const close = () => dialog.current?.close()
+  // What has been sent cannot be cancelled.
+  const [isBusy, setBusy] = useState(false)
+  function confirm(fields: FormData) {
+    setBusy(true)
+    return onConfirm(fields)
+      .then(close)
+      .finally(() => setBusy(false))
+  }
   return (
-    <dialog ref={dialog} aria-label={title} onClose={onClose}>
-      <Form className="panel" onSave={(fields) => onConfirm(fields).then(close)}>
+    <dialog
+      ref={dialog}
+      aria-label={title}
+      onClose={onClose}
+      onCancel={(event) => isBusy && event.preventDefault()}
+    >
+      <Form className="panel" onSave={confirm}>
         <h2>{title}</h2>
         {body}
         <div className="buttons">
-          <button type="button" onClick={close}>
+          <button type="button" disabled={isBusy} onClick={close}>
             Cancel
           </button>
           <button type="submit" className="primary">

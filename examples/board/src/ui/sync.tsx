@@ -1,8 +1,10 @@
 import type { RefusedWrite } from 'debros/client'
 import { Check, CloudOff, type LucideIcon, RefreshCw, TriangleAlert } from 'lucide-react'
+import { useEffect } from 'react'
 import type { Data } from '../data.ts'
 import { explain } from '../errors.ts'
 import { STATUS_NAMES, type Task } from '../schema.ts'
+import { toRetry } from '../session.ts'
 import { type Intent, intentOf } from '../writes.ts'
 import { Notice, Notices } from './notice.tsx'
 
@@ -44,6 +46,10 @@ function Rejected({ data, write }: { data: Data; write: RefusedWrite }) {
   const intent = intentOf(write)
   const isUnknown = write.outcome.kind === 'unknown' // a retry could apply it twice
   const obstacle = isUnknown ? 'The server has no record of it. Check the board.' : obstacleTo(intent, data)
+  useEffect(() => {
+    // If this fails, the notice stays.
+    if (!obstacle && toRetry.delete(write.id)) data.replica.retry(write.id).catch(console.error)
+  }, [obstacle, write.id, data.replica])
   const actions = (
     <>
       {!obstacle && (

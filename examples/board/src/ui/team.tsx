@@ -32,12 +32,13 @@ export function TeamActions({ data, team }: Props) {
       action: 'Save',
       onConfirm: (fields) => data.renameTeam(team, textOf(fields, 'name')),
     })
+  const taskCount = data.tasks.rows.filter((task) => task.team === team.id).length
   const remove = () =>
     ask({
       title: `Delete “${team.name}”?`,
-      body: <p>All of its tasks are deleted too, for every member.</p>,
+      body: <p>All of its tasks ({taskCount}) are deleted too, for every member.</p>,
       action: 'Delete for good',
-      onConfirm: () => data.removeTeam(team),
+      onConfirm: () => data.removeTeam(team, taskCount),
     })
   return (
     <>

@@ -152,7 +152,14 @@ test('plan - never starts a second cluster, and never gives up data', () => {
       for (const host of step.hosts ?? []) expect(kept).toContain(at(host))
     }
   }
-  fc.assert(fc.property(SITUATION, check), { numRuns: 10_000 })
+  // Too rare to rely on chance.
+  const reset = {
+    found: ['a', 'b', 'c'].map((name) => member(name, { state: 'stopped' })),
+    intent: 'match',
+    consent: { ignoreArchive: true },
+    archive: { clusters: ['first'], newestIndex: 5 },
+  }
+  fc.assert(fc.property(SITUATION, check), { numRuns: 10_000, examples: [[reset]] })
   expect([...seen].sort()).toEqual([
     'abandon',
     'bootstrap',
