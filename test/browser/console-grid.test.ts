@@ -234,7 +234,7 @@ describe('console grid', { tags: 'ci', timeout: 90_000 }, () => {
     expect(downloads).toBe(0)
   })
 
-  test.for(['query', 'export'])(
+  test.for(['sql', 'export'])(
     "reports a cancellation between the head and body of %s's response",
     async (call) => {
       await page.evaluate((call) => {

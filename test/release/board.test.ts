@@ -156,7 +156,7 @@ describe('board', { tags: ['release'], timeout: 300_000 }, () => {
     await expectForgotten(anna)
   })
 
-  test('writes that arrive after a password reset can be retried', async () => {
+  test('writes that arrive after a password reset are saved by the next sign-in', async () => {
     const anna = await ownerOf(['Logo', 'Venue'])
     await anna.goOffline()
     await anna.add('Menu')

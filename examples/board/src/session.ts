@@ -10,9 +10,9 @@ export const auth = createAuthClient({ plugins: [emailOTPClient(), jwtClient()],
 export const user: User | null = JSON.parse(localStorage.getItem('user') ?? 'null')
 addEventListener('storage', ({ key }) => key === 'user' && location.reload())
 
-/** The writes that were rejected before the latest sign-in. Each is retried once, and only in this page load. */
-export const toRetry = new Set<string>(JSON.parse(sessionStorage.getItem('retry') ?? '[]'))
-sessionStorage.removeItem('retry')
+/** When a signed-out user signed in again, if that caused this page load. Otherwise 0. */
+export const resumedAt = Number(sessionStorage.getItem('resumedAt'))
+sessionStorage.removeItem('resumedAt')
 
 export const userOf = ({ id, email }: User): User => ({ id: `${namespace}:${id}`, email })
 

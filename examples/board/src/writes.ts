@@ -11,7 +11,7 @@ import { members, STATUS_NAMES, type Status, type Task, type Team, tasks, teams 
 import type { User } from './session.ts'
 
 /** Describes a write in case it is rejected, when its rows may have left the device. `seen` is the task as it was. */
-export type Intent = { what: string; team?: string; seen?: Partial<Task> }
+export type Intent = { what: string; team?: string; seen?: Partial<Task>; madeAt?: number }
 
 type Query = BatchItem<'sqlite'>
 
@@ -30,7 +30,7 @@ export function writesOf(replica: LocalReplica, client: NetworkClient, { id: per
   async function write(intent: Intent, first: Query, ...rest: Query[]): Promise<void> {
     try {
       await db.batch([
-        db.run(sql`SELECT ${JSON.stringify(intent)}`),
+        db.run(sql`SELECT ${JSON.stringify({ ...intent, madeAt: Date.now() })}`),
         first,
         db.run(MUST_HAVE_CHANGED),
         ...rest,

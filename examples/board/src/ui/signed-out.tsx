@@ -13,9 +13,8 @@ export function SignedOut({ replica, user }: { replica: LocalReplica; user: User
     else forget(replica)
   }, [replica, user])
   async function resume(next: User) {
-    if (next.id !== user.id)
-      await replica.remove() // a new account has the address, so the old one is deleted
-    else sessionStorage.setItem('retry', JSON.stringify((await replica.refused()).map(({ id }) => id)))
+    if (next.id !== user.id) await replica.remove() // a new account has the address, so the old one is deleted
+    sessionStorage.setItem('resumedAt', String(Date.now()))
     setUser(next)
   }
   const discard = (

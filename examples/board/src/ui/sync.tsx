@@ -4,7 +4,7 @@ import { useEffect } from 'react'
 import type { Data } from '../data.ts'
 import { explain } from '../errors.ts'
 import { STATUS_NAMES, type Task } from '../schema.ts'
-import { toRetry } from '../session.ts'
+import { resumedAt } from '../session.ts'
 import { type Intent, intentOf } from '../writes.ts'
 import { Notice, Notices } from './notice.tsx'
 
@@ -42,14 +42,20 @@ export function Problems({ data }: { data: Data }) {
   return <Notices>{notices}</Notices>
 }
 
+/** The writes that were retried automatically. A retry has a new id, but the same intent. */
+const retried = new Set<string>()
+
 function Rejected({ data, write }: { data: Data; write: RefusedWrite }) {
   const intent = intentOf(write)
   const isUnknown = write.outcome.kind === 'unknown' // a retry could apply it twice
   const obstacle = isUnknown ? 'The server has no record of it. Check the board.' : obstacleTo(intent, data)
+  // Signing in again saves what the ended session could not. If the retry fails, the notice stays.
   useEffect(() => {
-    // If this fails, the notice stays.
-    if (!obstacle && toRetry.delete(write.id)) data.replica.retry(write.id).catch(console.error)
-  }, [obstacle, write.id, data.replica])
+    const key = JSON.stringify(intent)
+    if (obstacle || (intent.madeAt ?? 0) >= resumedAt || retried.has(key)) return
+    retried.add(key)
+    data.replica.retry(write.id).catch(console.error)
+  })
   const actions = (
     <>
       {!obstacle && (
