@@ -25,7 +25,8 @@ test.each([
 ])('console - a lost call of %s is retried with its ID, and if rejected is %s', async (name, outcome) => {
   const { connection, ids } = open()
   await expect(connection.call(name)).rejects.toMatchObject({ message: 'no leader', outcome })
-  expect(ids).toEqual([ids[0], ids[0]])
+  // Both nodes, once and then in five retries for a leader.
+  expect(ids).toEqual(Array(12).fill(ids[0]))
 })
 
 test('console - a message is not published again', async () => {
