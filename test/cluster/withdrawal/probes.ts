@@ -121,6 +121,7 @@ function* httpProbes(at: Addresses, holder: Holder) {
     ...consoleRequests(namespace),
     post('console key-revoke, a known key', '/console/api/key-revoke', { id: keyId }),
     post('console sql, a read', '/console/api/sql', { statements: [{ sql: READ }] }),
+    post('console query, a read', '/console/api/query', { statements: [{ sql: READ }] }),
   ]
   const requests = [
     ...gateway.map((request) => [at.gateway, request]),
