@@ -2,7 +2,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { addAbortListener } from 'node:events'
 import { realpathSync } from 'node:fs'
-import { lutimes, mkdir, readdir, writeFile } from 'node:fs/promises'
+import { lutimes, mkdir, writeFile } from 'node:fs/promises'
 import { createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { type Dispatcher, Pool } from 'undici'
@@ -14,6 +14,7 @@ import { createAppFolder, hasLostSocket, removeAppFolder } from './app-folders.t
 import { type AppLog, maskerOf, readOutputLines } from './app-log.ts'
 import type { AppContents } from './contents.ts'
 import { type CodeTree, deployFailed } from './format/index.ts'
+import { launcherFor } from './launcher.ts'
 import type { RecordLock } from './locks.ts'
 import {
   APP_FILES,
@@ -25,7 +26,7 @@ import {
   type ToApp,
 } from './process/index.ts'
 import { environmentOf } from './process-options.ts'
-import { findStrayFile, READ_ONLY_FOLDER, touch, unpack } from './unpack.ts'
+import { READ_ONLY_FOLDER, touch, unpack } from './unpack.ts'
 
 export const APP_START_MS = 30_000
 const TICK_MS_MAX = 15 * 60_000
@@ -39,7 +40,6 @@ const OUTPUT_MS = 200
 const LAST_OUTPUT_MS = 1_000
 /** Enough to read all that the pipes hold. */
 const LAST_RESULT_MS = 15_000
-const STRAY_CHECK_MS = 60_000
 const ADVICE_MS = 60_000
 
 export interface AppProcessInit {
@@ -64,10 +64,7 @@ export class AppProcess {
   readonly #mask: (text: string) => string
   #lastOutput = ''
   readonly #code: CodeTree
-  /** When this node last set the times of the code's files. */
-  #sealedMs = Date.now()
   #advisedMs = -Infinity
-  #strayFile: string | undefined
   readonly socketPath: string
   readonly connections: Pool
   /** Resolves with the reason when the process exits. */
@@ -85,9 +82,11 @@ export class AppProcess {
       // Otherwise Node would look for one in the shared folders above.
       await writeFile(join(directory, 'package.json'), '{}')
       await mkdir(join(directory, APP_FILES.temporary))
-      await mkdir(join(directory, APP_FILES.home), { mode: READ_ONLY_FOLDER })
+      const home = join(directory, APP_FILES.home)
+      await mkdir(home, { mode: READ_ONLY_FOLDER })
+      const launcher = init.code.scratch ? await launcherFor(home) : []
       init.signal.throwIfAborted()
-      app = new AppProcess(directory, init)
+      app = new AppProcess(directory, launcher, init)
       const entry = join(directory, APP_FILES.code, init.code.entry)
       const error = await app.#call({ ...init.start, type: 'start', directory, entry }, APP_START_MS)
       if (error !== undefined) throw deployFailed(withAdvice(error + app.#lastOutput))
@@ -98,14 +97,20 @@ export class AppProcess {
     }
   }
 
-  private constructor(directory: string, init: AppProcessInit) {
+  private constructor(directory: string, launcher: readonly string[], init: AppProcessInit) {
     const { start, code, log, onSocket, signal, childProcesses } = init
     // If it cannot listen, the process fails to connect, and says so.
     const database = createServer(onSocket).on('error', () => {})
     if (start.database) database.listen(join(directory, APP_FILES.database)).unref()
     const root = join(directory, APP_FILES.code)
     const script = isSingleExecutable() ? undefined : realpathSync(process.argv[1] ?? '')
-    const child = spawn(process.execPath, [...(script ? [script] : []), 'app-process'], {
+    const [program = '', ...args] = [
+      ...launcher,
+      process.execPath,
+      ...(script ? [script] : []),
+      'app-process',
+    ]
+    const child = spawn(program, args, {
       cwd: join(root, code.cwd ?? ''),
       env: environmentOf({ directory, script, code, childProcesses, memoryMiB: start.memoryMiB }),
       stdio: ['ignore', 'pipe', 'pipe', 'ipc', 'pipe'],
@@ -125,7 +130,6 @@ export class AppProcess {
       bodyTimeout: 0,
     })
     const touching = setInterval(() => void this.#touch(), TOUCH_MS).unref()
-    const checking = setInterval(() => void this.#reportStrayFile(log), STRAY_CHECK_MS).unref()
     const print = (line: string, isError = true): void => {
       const text = this.#mask(line)
       log.add(text, isError)
@@ -156,11 +160,9 @@ export class AppProcess {
     }).finally(async () => {
       this.#lifetime.abort()
       clearInterval(touching)
-      clearInterval(checking)
       aborting[Symbol.dispose]()
       void this.connections.destroy()
       database.close()
-      await this.#reportStrayFile(log)
       await removeAppFolder(directory)
     })
   }
@@ -174,33 +176,11 @@ export class AppProcess {
     return this.#advisedMs > -Infinity
   }
 
-  /** The one that was found by the periodic check, or at the process's end. */
-  get strayFile(): string | undefined {
-    return this.#strayFile
-  }
-
-  /** Looks for a file outside the scratch paths. Only root can write one. */
-  async findStrayFile(): Promise<string | undefined> {
-    if (this.#code.scratch === undefined || process.geteuid?.() !== 0) return undefined
-    const [inHome] = await readdir(join(this.#directory, APP_FILES.home)).catch(() => [])
-    return inHome
-      ? `~/${inHome}`
-      : await findStrayFile(this.#code, join(this.#directory, APP_FILES.code), this.#sealedMs)
-  }
-
-  async #reportStrayFile(log: AppProcessInit['log']): Promise<void> {
-    if (this.#strayFile !== undefined) return
-    this.#strayFile = await this.findStrayFile()
-    if (this.#strayFile) log.add(`debros: the app has written ${this.#strayFile}. ${READ_ONLY_ADVICE}`, true)
-  }
-
   async #touch(): Promise<void> {
     const now = new Date()
-    this.#sealedMs = Infinity
     for (const name of [APP_FILES.temporary, APP_FILES.home])
       await lutimes(join(this.#directory, name), now, now).catch(() => {}) // the process may have ended
     await touch(this.#code, join(this.#directory, APP_FILES.code))
-    this.#sealedMs = Date.now()
   }
 
   /** Resolves with true if the socket's file vanishes, as when the system cleans `/tmp`, or with false on exit. */

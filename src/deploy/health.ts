@@ -58,7 +58,6 @@ function otherProblems(app: CheckedApp): AppProblem[] {
   else if (app.awaitsActivation) add('deployment', 'was restored, and awaits "debros deploy activate"')
   else if (app.state.current === undefined) add('deployment', NOT_DEPLOYED)
   if (live?.hasFailedRecently) add('process', 'has crashed in the last minute')
-  if (live?.strayFile) add('process', 'has written a file that will be lost (see "debros logs")')
   add('process', ...workerProblems(app))
   add('certificate', ...app.certificates.certificateProblems(app))
   add('schedule', ...scheduleProblems(app))

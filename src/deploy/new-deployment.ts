@@ -134,11 +134,6 @@ async function lookAtPage(
 /** Code that keeps its data in a file usually creates that as it starts, or with its first request. */
 async function lookAtFiles(app: HostedApp, report: Report): Promise<void> {
   const process = await app.upcoming?.process()
-  const stray = await process?.findStrayFile()
-  if (stray !== undefined) {
-    app.dropPrepared()
-    throw deployFailed(`the app has written ${stray}, so nothing was switched. ${READ_ONLY_ADVICE}`)
-  }
   if (process?.hasDeniedWrite)
     report({ output: `A write of the app has failed. ${READ_ONLY_ADVICE}`, isError: true })
 }

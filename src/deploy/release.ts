@@ -88,11 +88,6 @@ export class AppRelease {
     return this.spawn === undefined || [...this.#started].some(({ isRunning }) => isRunning)
   }
 
-  /** A file that its server has written although the folder is read-only, as native code can under root. */
-  get strayFile(): string | undefined {
-    return [...this.#started].find(({ strayFile }) => strayFile)?.strayFile
-  }
-
   get inFlight(): number {
     return this.#inFlight
   }

@@ -58,8 +58,6 @@ export async function runScript(app: HostedApp, script: Script): Promise<Ending>
       throw error
     })
     const ending = await process.runScript()
-    if (ending.exitCode === 0 && process.strayFile)
-      return { exitCode: 1, how: `it wrote ${process.strayFile}, which is lost` }
     if (ending.exitCode === 0 || !(signal.aborted || (lock && lock.leftMs() <= 0))) return ending
     const killed = timeLimit.aborted
       ? `after ${MINUTES_MAX} minutes`

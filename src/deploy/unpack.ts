@@ -4,14 +4,12 @@
  * A tree with `scratch` is read-only elsewhere, so that a write fails instead of vanishing at the next restart. Node's
  * permissions do not bind native modules, so the files get modes that say the same.
  */
-import { chmod, lstat, lutimes, mkdir, readdir, symlink, writeFile } from 'node:fs/promises'
+import { chmod, lutimes, mkdir, symlink, writeFile } from 'node:fs/promises'
 import { dirname, join, relative } from 'node:path'
 import type { AppContents } from './contents.ts'
 import type { CodeTree } from './format/index.ts'
 
 export const READ_ONLY_FOLDER = 0o555
-/** Most files are these, and nothing keeps data in them behind Node's back. */
-const CODE = /\.(?:[cm]?[jt]s|json|map|md)$/
 
 export async function unpack(
   tree: CodeTree,
@@ -45,28 +43,6 @@ function foldersOf({ files, links, cwd = '.', scratch = [] }: CodeTree): Set<str
 
 function isWritable({ scratch }: CodeTree, path: string): boolean {
   return scratch?.some((one) => `${path}/`.startsWith(`${one}/`)) ?? true
-}
-
-/** A file that has appeared in a read-only folder, or has changed there since `sealedMs`. Modes do not bind root. */
-export async function findStrayFile(
-  tree: CodeTree,
-  root: string,
-  sealedMs: number,
-): Promise<string | undefined> {
-  for (const path of Object.keys(tree.files).filter((one) => !CODE.test(one) && !isWritable(tree, one))) {
-    const stats = await lstat(join(root, path)).catch(() => undefined)
-    if (stats !== undefined && Math.floor(stats.mtimeMs) > sealedMs) return relative(tree.cwd ?? '.', path)
-  }
-  const folders = foldersOf(tree)
-  for (const folder of folders) {
-    // A cleaner of /tmp may have removed the folder.
-    const names = isWritable(tree, folder) ? [] : await readdir(join(root, folder)).catch(() => [])
-    const isOwn = (path: string): boolean =>
-      folders.has(path) || Object.hasOwn(tree.files, path) || Object.hasOwn(tree.links, path)
-    const stray = names.map((name) => join(folder, name)).find((path) => !isOwn(path))
-    if (stray !== undefined) return relative(tree.cwd ?? '.', stray)
-  }
-  return undefined
 }
 
 /** Keeps cleaners of `/tmp`, which go by age, from deleting modules that the code has yet to import. */

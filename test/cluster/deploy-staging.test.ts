@@ -85,4 +85,9 @@ test('deploy - stops before a dropped column, and before a second migrator', OPT
   const stopped = await debros('deploy')
   expect(stopped).toMatch(/^exit 1.*server.js sets Drizzle's migrationsTable to mine/s)
   expect(stopped).not.toContain('0004_own')
+
+  configure({ migrations: undefined })
+  expect(await debros('deploy')).toMatch(/^exit 1.*nothing was deployed.*"migrations": "migrations"/s)
+  configure({ migrations: false })
+  expect(await debros('deploy')).toMatch(/^exit 0(?!.*0004_own)/s)
 })

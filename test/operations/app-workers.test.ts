@@ -163,7 +163,8 @@ test('read-only code - a write fails at once, and is explained', WITH_PEBBLE, as
       export function scheduled() {}
       export default { fetch({ url }) {
         const path = new URL(url).searchParams.get('path')?.replace('TMP', os.tmpdir()).replace('HOME', os.homedir())
-        if (path) fs.writeFileSync(path, 'x')
+        if (path?.endsWith('.db')) new DatabaseSync(path).exec('CREATE TABLE t (a)')
+        else if (path) fs.writeFileSync(path, 'x')
         return new Response('written', { status: path ? 200 : Number(process.env.HOME_STATUS ?? 200) })
       } }`
     write(
@@ -183,9 +184,9 @@ test('read-only code - a write fails at once, and is explained', WITH_PEBBLE, as
     await deploy("fs.mkdirSync('var/cache', { recursive: true })", { scratch: ['var/cache'] }),
   ).toContain('exit 0')
   const statusOf = async (path) => (await nodes[0].visit(`/?path=${path}`)).slice(0, 3)
-  for (const path of ['var/cache/a', 'TMP/a', 'node_modules/.cache/a'])
+  for (const path of ['var/cache/a', 'var/cache/a.db', 'TMP/a', 'node_modules/.cache/a'])
     expect(await statusOf(path), path).toBe('200')
-  for (const path of ['a', 'var/a', 'files.mjs', 'HOME/a', '../a', 'var/cache-2'])
+  for (const path of ['a', 'late.db', 'var/a', 'files.mjs', 'HOME/a', 'HOME/late.db', '../a', 'var/cache-2'])
     expect(await statusOf(path), path).toBe('500')
   expect(await debros('logs')).toMatch(/debros: The code's folder is read-only/)
   expect(await debros('deploy secret set DATABASE_URL', { input: 'file:local.db' })).toMatch(

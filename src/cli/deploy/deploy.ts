@@ -14,7 +14,7 @@ import { type Io, processStreams } from '../io.ts'
 import { drizzleTablesOf } from '../migrate/drizzle-config.ts'
 import { readMigrations } from '../migrate/folder.ts'
 import { type MigrateOptions, migrateDatabase } from '../migrate/migrator.ts'
-import { rejectPrisma8Project } from '../migrate/orms.ts'
+import { rejectPrisma8Project, rejectUnnamedMigrations } from '../migrate/orms.ts'
 import { MigrationReport } from '../migrate/report.ts'
 import { visible } from '../terminal/display.ts'
 import { describeProgress, formatBytes } from '../terminal/progress.ts'
@@ -40,6 +40,7 @@ export async function deployProject(
 ): Promise<Switched | undefined> {
   // Leave out the static files in development, where the bundler serves them.
   const project = options.dev ? { ...client.project, files: undefined } : client.project
+  if (project.migrations === undefined) rejectUnnamedMigrations('.')
   const code = await codeOf(project)
   // Finds a wrong URL or key, or a frozen node, before the slow packaging and within a read's short time limit.
   const { featureLevel = 0 } = await client.call('list', {})
@@ -57,12 +58,11 @@ export async function deployProject(
   const platforms = nativeModules.length > 0 ? (await client.call('platforms', {})).platforms : []
   for (const note of [...notes, ...nativeWarnings(nativeModules, platforms)]) io.error(note)
   rejectPrisma8Project('.')
-  if (project.migrations !== undefined)
+  if (project.migrations)
     await checkOwnMigrator(project.migrations, [code.server, code.scheduler, code.release, code.worker])
   if (code.server !== undefined) await warnOfHiddenRoutes(project.routes ?? [], io)
   await uploadMissing(client, chunks, io)
-  if (project.migrations !== undefined && !(await migrate(client, project.migrations, options, io)))
-    return undefined
+  if (project.migrations && !(await migrate(client, project.migrations, options, io))) return undefined
   const isStrict = options.strict === true || project.strict !== false
   const hasPage = !options.dev && project.health !== false && (project.server ?? project.files) !== undefined
   const page = !hasPage ? undefined : isStrict ? 'strict' : 'report'

@@ -80,7 +80,7 @@ function sourcesOf(project: Project) {
     .filter((one) => typeof one !== 'string')
     .map(({ from, to }) => ({ from: built(from), to: resolve(to) }))
   // Many apps also run their ORM's migrator at their start, which reads these files.
-  if (migrations !== undefined && existsSync(migrations) && isInside(realpathSync('.'), built(migrations)))
+  if (migrations && existsSync(migrations) && isInside(realpathSync('.'), built(migrations)))
     copied.push({ from: built(migrations), to: built(migrations) })
   return { shared, copied }
 }
@@ -116,7 +116,7 @@ export async function packageScript(
 ): Promise<Pick<AppPackage, 'chunks' | 'notes'> & { readonly code: Content }> {
   if (!isFile(path)) throw deployFailed(`${path} is not a file`)
   const files = await scriptOf(project, built(path))
-  if (project.migrations !== undefined) await checkOwnMigrator(project.migrations, [files])
+  if (project.migrations) await checkOwnMigrator(project.migrations, [files])
   const { chunks, add } = chunker()
   const tree = parseAs(CODE_TREE, 'the script', { ...treeOf(files, add, project.scratch ?? []), args })
   return { code: add(Buffer.from(JSON.stringify(tree))), chunks, notes: files.notes }

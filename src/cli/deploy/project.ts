@@ -33,7 +33,8 @@ const PROJECT = z.strictObject({
   childProcesses: z.boolean().optional(),
   databaseSocket: z.boolean().optional(),
   health: z.union([HEALTH_PATH, z.literal(false)]).optional(),
-  migrations: z.string().optional(),
+  /** `false` says that something else applies the project's migrations. */
+  migrations: z.union([z.string(), z.literal(false)]).optional(),
   /** `false` lets a deployment drop a column with values, or go live without its scripts and styles. */
   strict: z.boolean().optional(),
   devPort: z.int().min(1_024).max(65_000).default(5_173),

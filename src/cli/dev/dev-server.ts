@@ -22,10 +22,7 @@ export async function runDevServer(
 ): Promise<number> {
   const deployer = new DeployClient({ dev: true, timeout: TIMEOUT_MS }, io)
   const { namespace, migrations, devPort } = deployer.project
-  if (
-    migrations !== undefined &&
-    !(await migrate(deployer, migrations, { ...options, timeout: TIMEOUT_MS }, io))
-  )
+  if (migrations && !(await migrate(deployer, migrations, { ...options, timeout: TIMEOUT_MS }, io)))
     return EXIT_NO
   const database = databaseVariables({ url: deployer.url, namespace, apiKey: await replaceKey(deployer) })
   if (signal.aborted) return EXIT_OK

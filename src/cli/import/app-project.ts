@@ -51,7 +51,7 @@ export function needsSchema(tool: AppTool, why: string): Error {
 export function findApp(given: string | undefined): AppProject | undefined {
   const root = projectFolder()
   const configured = given === undefined && root !== undefined ? readProject(root).migrations : undefined
-  const named = given ?? (configured && join(root ?? '.', configured))
+  const named = given ?? (configured ? join(root ?? '.', configured) : undefined)
   // In a monorepo, the ORM's configuration is near its migrations.
   const nearby = ['.', projectFolder('package.json') ?? '.', root ?? '.']
   const homes = named ? ancestorsOf(resolve(named)).map((one) => relative('.', one) || '.') : nearby

@@ -7,7 +7,7 @@ import { localDriversIn } from '../deploy/code/local-drivers.ts'
 import { ancestorsOf, isMonorepo } from '../deploy/code/workspace.ts'
 import { PROJECT_FILE, type ProjectFile } from '../deploy/project.ts'
 import { shadowedRoutesAdvice } from '../deploy/shadowed-routes.ts'
-import { findOrm, prismaAdvice } from '../migrate/orms.ts'
+import { findOrm, findSqlFolder, prismaAdvice } from '../migrate/orms.ts'
 import { readGivenText, textOf } from '../option-values.ts'
 import { findAngular } from './angular.ts'
 import { FRAMEWORKS, type Layout, PLAIN_SERVER } from './frameworks.ts'
@@ -34,8 +34,6 @@ interface Server {
 const DEV_DATA = '/data/dev/'
 
 const ROLE = /^(?:web(?:app|site)?|www|app|site|api|server|backend|frontend)$/
-
-const SQL_FOLDERS = ['migrations', 'db/migrations', 'database/migrations']
 
 const LOADS_BY_PATTERN = ['@nestjs/core', 'typeorm', 'knex', '@mikro-orm/core', '@fastify/autoload', 'umzug']
 
@@ -227,8 +225,8 @@ function findMigrations(dir: string): { migrations?: string; advice: string[] } 
     return { migrations: orm.folder, advice: [...version, ...advice] }
   }
   // Only advice: plain files may be for another database, or the app may apply them itself.
-  const plain = SQL_FOLDERS.find((folder) => globSync(`${folder}/*.sql`, { cwd: dir }).length > 0)
-  const setting = `To apply ${plain}/*.sql when deploying, add "migrations": "${plain}" to ${PROJECT_FILE}`
+  const plain = findSqlFolder(dir)
+  const setting = `To apply ${plain}/*.sql when deploying, add "migrations": "${plain}" to ${PROJECT_FILE}. If something else applies them, add "migrations": false`
   return { advice: plain === undefined ? version : [...version, setting] }
 }
 

@@ -23,6 +23,8 @@ const ORMS = [
   },
 ] as const
 
+const SQL_FOLDERS = ['migrations', 'db/migrations', 'database/migrations']
+
 /** Prisma 8 opens SQLite only as a local file, through `node:sqlite`, and has no driver for libSQL. */
 const NEEDS_PRISMA_7 =
   "For debros's database, use Prisma 7. Prisma 8 cannot connect to it, and its migrations are not SQL: " +
@@ -49,6 +51,25 @@ export function findOrm(dir: string): FoundOrm | undefined {
     }
   }
   return undefined
+}
+
+/** The usual folder of plain SQL files that the project has. */
+export function findSqlFolder(dir: string): string | undefined {
+  return SQL_FOLDERS.find((folder) => globSync(`${folder}/*.sql`, { cwd: dir }).length > 0)
+}
+
+/** Keeps code from going live on an old schema, when the first migration came after `debros init`. */
+export function rejectUnnamedMigrations(dir: string): void {
+  const orm = findOrm(dir)
+  if (orm?.isSqlite === false) return
+  const hasOwn = orm && globSync('{*,*/migration}.sql', { cwd: join(dir, orm.folder) }).length > 0
+  const folder = hasOwn ? orm.folder : findSqlFolder(dir)
+  if (folder === undefined) return
+  throw new DebrosError(
+    'CONFIG_INVALID',
+    `nothing was deployed, because debros.json does not say who applies the migrations in ${folder}. ` +
+      `Add "migrations": "${folder}" to let deploy apply them, or "migrations": false if something else does`,
+  )
 }
 
 /** What to tell a project whose schema or command is Prisma 8's. */

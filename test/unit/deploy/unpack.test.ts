@@ -1,9 +1,9 @@
-import { existsSync, statSync, writeFileSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { removeAppFolder } from '../../../src/deploy/app-folders.ts'
 import { AppLog } from '../../../src/deploy/app-log.ts'
-import { findStrayFile, unpack } from '../../../src/deploy/unpack.ts'
+import { unpack } from '../../../src/deploy/unpack.ts'
 import { temporaryDirectory } from '../cli/temporary-directory.ts'
 
 const file = { size: 1, chunks: [] }
@@ -26,10 +26,6 @@ test('unpack - only scratch paths have writable modes, and the folder can still 
   const tree = { ...TREE, scratch: ['cache'] }
   const { root, writable } = await unpacked(tree)
   expect(writable).toEqual(['cache', 'cache/page.html'])
-  writeFileSync(join(root, 'cache/new'), '')
-  expect(await findStrayFile(tree, root, Date.now())).toBeUndefined()
-  expect(await findStrayFile({ ...tree, scratch: [] }, root, 0)).toBe('cache/page.html')
-  expect(await findStrayFile({ ...tree, links: {} }, root, Date.now())).toBe('link')
   await removeAppFolder(root)
   expect(existsSync(root)).toBe(false)
 })

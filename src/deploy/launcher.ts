@@ -1,0 +1,29 @@
+/** Makes file modes bind an app's process even if the node runs as root, so that read-only code stays so. */
+import { execFile } from 'node:child_process'
+import { access, constants } from 'node:fs/promises'
+import { promisify } from 'node:util'
+import { errorMessage } from '../base/index.ts'
+import { deployFailed } from './format/index.ts'
+
+/** Replaces itself with the program that follows. That stays root, and may still read every file. */
+const SETPRIV = '/usr/bin/setpriv'
+const FLAGS = ['--bounding-set=-dac_override', '--inh-caps=-dac_override', '--']
+
+/** The words to put before a command, so that it cannot write to `readOnlyFolder`. Rejects if nothing can stop it. */
+export async function launcherFor(readOnlyFolder: string): Promise<string[]> {
+  if (process.geteuid?.() !== 0) return []
+  try {
+    await access(readOnlyFolder, constants.W_OK)
+  } catch {
+    return [] // a container has dropped the capability already
+  }
+  try {
+    await promisify(execFile)(SETPRIV, [...FLAGS, 'test', '!', '-w', readOnlyFolder])
+  } catch (error) {
+    throw deployFailed(
+      "this node runs as root, and cannot make the code's folder read-only, so files that the app writes would be lost. " +
+        `Run the node as an ordinary user, or install setpriv from util-linux (${errorMessage(error).trim()})`,
+    )
+  }
+  return [SETPRIV, ...FLAGS]
+}
