@@ -87,7 +87,7 @@ test('deploy - stops before a dropped column, and before a second migrator', OPT
   expect(stopped).not.toContain('0004_own')
 
   configure({ migrations: undefined })
-  expect(await debros('deploy')).toMatch(/^exit 1.*nothing was deployed.*"migrations": "migrations"/s)
+  expect(await debros('deploy')).toMatch(/^exit 2.*nothing was deployed.*"migrations": "migrations"/s)
   configure({ migrations: false })
   expect(await debros('deploy')).toMatch(/^exit 0(?!.*0004_own)/s)
 })
