@@ -30,7 +30,7 @@ export function ExportRows({ table, rows, from }: ExportRowsInit): JSX.Element {
   /** Reads the rows again, because the grid has only the start of long values. */
   async function* selectedRows(signal: AbortSignal): RowParts {
     const statements = [
-      ...rows.map((row) => assertUnchanged(table, row)),
+      ...rows.map((row) => assertUnchanged(table, row, [])),
       ...rows.map((row) => rowOf(table, row)),
     ]
     const { results } = await runSql(

@@ -1,6 +1,7 @@
 /**
  * SQL that changes exactly the rows that the user saw, or none. A rowid alone does not identify a row, because SQLite
  * reuses it after a delete. So the primary key must match too, or every shown value if the key proves nothing.
+ * An update also compares the columns that it overwrites, and a delete all of them.
  */
 
 import type { Cell } from '../server/console/index.ts'
@@ -19,6 +20,9 @@ export interface Change {
   readonly column: string
   readonly to: Cell
 }
+
+/** The values that a write destroys, which must still be the shown ones. */
+type Overwritten = readonly Change[] | 'all'
 
 /** Keeps a pattern below the limit of 16 KiB. */
 const PREFIX_MAX = 1_000
@@ -44,7 +48,7 @@ export function rowOf(table: Table, row: ShownRow): Statement {
 /** Reads a cell's whole value. A view has no key, so rows that look alike may yield a second value. */
 export function cellOf(table: Table, row: ShownRow, column: string): Statement {
   const select = `SELECT DISTINCT ${quoteIdentifier(column)} COLLATE BINARY`
-  const { sql, args } = from(select, table, table.isView ? sameRow(table, row) : sameKey(table, row))
+  const { sql, args } = from(select, table, table.isView ? sameRow(table, row, 'all') : sameKey(table, row))
   return { sql: `${sql} LIMIT 2`, args }
 }
 
@@ -67,21 +71,21 @@ export function updateOf(table: Table, row: ShownRow, changes: readonly Change[]
 }
 
 export function deleteOf(table: Table, row: ShownRow): Statement {
-  return from('DELETE', table, sameRow(table, row))
+  return from('DELETE', table, sameRow(table, row, 'all'))
 }
 
 /** Builds a transaction that deletes all rows or fails. Cascades and triggers make the count of changes useless. */
 export function deleteAllOf(table: Table, rows: readonly ShownRow[]): Statement[] {
   const keys = rows.map((row) => sameKey(table, row))
   return [
-    ...rows.map((row) => assertUnchanged(table, row)),
+    ...rows.map((row) => assertUnchanged(table, row, 'all')),
     from('DELETE', table, join(keys, 'OR')),
     from(assertCount(0, NOT_DELETED), table, join(keys, 'OR')),
   ]
 }
 
-export function assertUnchanged(table: Table, row: ShownRow, changes?: readonly Change[]): Statement {
-  return from(assertCount(1, STALE), table, sameRow(table, row, changes))
+export function assertUnchanged(table: Table, row: ShownRow, overwritten: Overwritten): Statement {
+  return from(assertCount(1, STALE), table, sameRow(table, row, overwritten))
 }
 
 /** REPLACE would delete another row. Other tables get no clause, because it overrides those in their triggers. */
@@ -89,11 +93,12 @@ function conflictClause({ mayReplace }: Table): string {
   return mayReplace ? ' OR ABORT' : ''
 }
 
-function sameRow(table: Table, row: ShownRow, changes: readonly Change[] = []): Statement {
+function sameRow(table: Table, row: ShownRow, overwritten: Overwritten): Statement {
   const key = row.cells.filter((_, i) => table.columns[i]?.keyPlace && !isRowid(table, table.columns[i]))
   const isIdentified = key.length > 0 && key.every((cell) => cell !== null && isExact(cell))
   const values = table.columns.flatMap(({ name, keyPlace }, i) => {
-    const isCompared = !keyPlace && (!isIdentified || changes.some(({ column }) => column === name))
+    const isOverwritten = overwritten === 'all' || overwritten.some(({ column }) => column === name)
+    const isCompared = !keyPlace && (!isIdentified || isOverwritten)
     return isCompared ? sameValue(name, truncated(row.cells[i] ?? null)) : []
   })
   return join([sameKey(table, row), ...values], 'AND')

@@ -198,6 +198,32 @@ describe('console deletes', { tags: ['ci'] }, () => {
     await confirmDelete()
   })
 
+  test.each(['', 'WITHOUT ROWID'])('keeps a row with a text key that has changed (%s)', async (kind) => {
+    await create({
+      more: `DROP TABLE tasks; DROP TABLE members; CREATE TABLE members (id TEXT PRIMARY KEY, name) ${kind};
+        INSERT INTO members VALUES ('a', 'Ann'), ('b', 'Bob')`,
+    })
+    async function isRejectedAfter(name: string) {
+      await button('Confirm delete').waitFor()
+      await sql(`UPDATE members SET name = '${name}' WHERE id = 'a'`)
+      await button('Confirm delete').click()
+      await shows('a row was modified or deleted concurrently')
+      expect(await count('members')).toBe(2)
+    }
+    await askToDelete()
+    await isRejectedAfter('Anna')
+    await open('tables/members')
+    await page.getByLabel('Select row 1', { exact: true }).click()
+    // An export reads the row again, so it needs only the key.
+    await sql("UPDATE members SET name = 'Annie' WHERE id = 'a'")
+    await button('Export selected as CSV').click()
+    await shows('Exported 1 row')
+    await button('Delete selected').click()
+    await isRejectedAfter('Anne')
+    await askToDelete()
+    await confirmDelete()
+  })
+
   test('does not delete what it could not rehearse', async () => {
     await create()
     onTestFinished(() => page.unrouteAll())
