@@ -74,6 +74,12 @@ export function Sheet(init: SheetInit): JSX.Element {
     select(ids.filter((one) => (changed.includes(one) ? !selected.includes(id) : selected.includes(one))))
     anchor.current = y
   }
+  const deletesSelected = (key: string): boolean => /^(?:Delete|Backspace)$/.test(key) && selected.length > 0
+  function onCheckboxKeyDown(event: KeyboardEvent): void {
+    if (!deletesSelected(event.key)) return
+    event.preventDefault()
+    init.deleteSelected()
+  }
 
   function renderCell(row: SheetRow, y: number, column: Column, x: number, tabIndex: number): JSX.Element {
     const cell = row.cells[x] ?? null
@@ -133,7 +139,7 @@ export function Sheet(init: SheetInit): JSX.Element {
       else if (key === 'Enter' || key === 'F2') edit(false)
       else if (key === 'Escape' && unsaved?.outcome) edits?.discard(unsaved)
       else if (key === 'Escape') select([])
-      else if (/^(?:Delete|Backspace)$/.test(key) && selected.length > 0) init.deleteSelected()
+      else if (deletesSelected(key)) init.deleteSelected()
       else {
         // The editor gets the focus before the key takes effect, so the browser types or pastes into it.
         if (isCommand ? key === 'v' : /^(?:.|Delete|Backspace|Dead|Process)$/u.test(key)) edit(true)
@@ -192,6 +198,7 @@ export function Sheet(init: SheetInit): JSX.Element {
               aria-label={`Select row ${y + 1}`}
               checked={isSelected}
               onClick={({ shiftKey }) => toggle(row, y, shiftKey)}
+              onKeyDown={onCheckboxKeyDown}
             />
             <button
               type="button"
@@ -229,6 +236,7 @@ export function Sheet(init: SheetInit): JSX.Element {
                   checked={isAll}
                   indeterminate={!isAll && selected.length > 0}
                   onClick={() => select(isAll ? [] : ids)}
+                  onKeyDown={onCheckboxKeyDown}
                 />
               </td>
             )}

@@ -224,6 +224,17 @@ describe('console deletes', { tags: ['ci'] }, () => {
     await confirmDelete()
   })
 
+  test.each([
+    ['Select row 1', 'Delete 1 row from members?'],
+    ['Select all rows on this page', 'Delete 2 rows from members?'],
+  ])('the Delete key asks after a click on "%s"', async (label, question) => {
+    await create()
+    await open('tables/members')
+    await page.getByLabel(label, { exact: true }).click()
+    await page.keyboard.press('Delete')
+    await shows(question)
+  })
+
   test('does not delete what it could not rehearse', async () => {
     await create()
     onTestFinished(() => page.unrouteAll())
