@@ -208,6 +208,35 @@ test('SQL - the draft survives other pages and a reload, and no other login sees
   expect(await page.getByLabel('History').textContent()).toContain("SELECT 'ran'")
 })
 
+test('tables - no other login sees a filter, even after Back', async () => {
+  await sql("CREATE TABLE people (name); INSERT INTO people VALUES ('Ann'), ('Bob')")
+  const issue = async (name: string) => (await call('key-issue', { name, rights: ['read'] })).text
+  const [cleo, dan] = [await issue('cleo'), await issue('dan')]
+  const logIn = async (button: string, key: string) => {
+    await press(button)
+    await field('API key').fill(key)
+    await press('Log in')
+    await page.getByRole('button', { name: 'Log out' }).waitFor()
+  }
+  const filter = async (name: string) => {
+    await press('people')
+    await field('Row filter').fill(`name = '${name}'`)
+    await press('Filter')
+    await shows(/\b1 row\b/)
+  }
+  await logIn('Log in', cleo)
+  await filter('Ann')
+  await visit('SQL')
+  await visit('Tables')
+  await filter('Bob')
+  await logIn('Log out', dan)
+  await shows('2 rows')
+  await holds('Row filter', '')
+  for (let i = 0; i < 3; i++) await page.goBack()
+  await shows('2 rows')
+  await holds('Row filter', '')
+})
+
 test('acting - every page applies the rules or is closed', async () => {
   await visit('SQL')
   const links = page.locator('nav a')
@@ -221,7 +250,8 @@ test('acting - every page applies the rules or is closed', async () => {
   await expect.poll(() => links.allInnerTexts(), SOON).toEqual(open)
   for (const [name, hash] of pages) {
     await page.goto(`${url}/console/${hash}`)
-    await page.getByRole('heading', { name, level: 1 }).waitFor()
+    // Once the schema has loaded, the heading of Tables is the first table's name.
+    await page.getByRole('heading', { name: name === 'Tables' ? 'notes' : name, level: 1 }).waitFor()
     await shows('Acting as ann')
     expect(await page.getByText('You cannot use this page').count()).toBe(open.includes(name) ? 0 : 1)
   }
