@@ -6,7 +6,7 @@ import { EFFECTS, type Effect, recordingOf } from './effect-sql.ts'
 import { countText } from './parts.tsx'
 import { deleteAllOf, type ShownRow } from './row-sql.ts'
 import { withStrictNames } from './statements.ts'
-import { readSchema, type Statement, type Table } from './table-sql.ts'
+import { plain, readSchema, type Statement, type Table } from './table-sql.ts'
 
 export interface DeletePlan {
   /** A sentence for each effect. */
@@ -125,10 +125,6 @@ async function rehearse(
 
 function assertSame(expression: string, value: Cell): Statement {
   return { sql: `${assertCount(1, OTHER_EFFECTS)} WHERE ${expression} = ?`, args: [value] }
-}
-
-function plain(sql: string): Statement {
-  return { sql, args: [] }
 }
 
 function sentenceOf([table, kind, column, count]: Effect): string {

@@ -5,9 +5,11 @@ import type { Cell, Result } from '../server/console/index.ts'
 import { NOT_DELETED, OTHER_EFFECTS, STALE } from '../sql/portable/index.ts'
 import { DenyingRules, StatementError, useActing, useRunSql } from './acting.tsx'
 import { mayBeApplied } from './connection.ts'
+import { orphanGuardOf } from './effect-sql.ts'
+import { countText } from './parts.tsx'
 import { assertUnchanged, type Change, insertOf, rowOf, type ShownRow, updateOf } from './row-sql.ts'
 import { textOf, useIsClosed, useShared } from './state.tsx'
-import type { Statement, Table } from './table-sql.ts'
+import { plain, type Statement, type Table } from './table-sql.ts'
 
 /** Only `done` means that the write was applied. `allowed` and `skipped` come from acting as a user. */
 export type Outcome =
@@ -35,6 +37,7 @@ export function useRowChanges(table: Table): RowChanges {
       const { results } = await runSql({ statements, transaction: true, readOnly: false, cutAt: 400 })
       const error = results.find((result) => result.kind === 'error')
       if (error?.message.includes(OTHER_EFFECTS)) {
+        if (action === 'update') return { kind: 'error', message: orphansText(results) }
         const message =
           'Nothing was deleted, because the database has changed meanwhile. Check the effects, and confirm again.'
         return { kind: 'error', message, hasOtherEffects: true }
@@ -54,13 +57,34 @@ export function useRowChanges(table: Table): RowChanges {
       return { kind: 'error', message, isInDoubt: true }
     }
   }
+  function save(row: ShownRow, changes: readonly Change[]): Promise<Outcome> {
+    const edited = changes.map(({ column }) => column)
+    // A user may not read the schema, and that write is rolled back anyway.
+    const { before, after } = user ? { before: [], after: [] } : orphanGuardOf(table, edited)
+    return run('update', [
+      assertUnchanged(table, row, changes),
+      ...before.map(plain),
+      updateOf(table, row, changes),
+      ...after.map(plain),
+      rowOf(table, row),
+    ])
+  }
   // The assertions tell a stale row from one that a rule or trigger skips.
   return {
     insert: (values) => run('insert', [insertOf(table, values)]),
-    save: (row, changes) =>
-      run('update', [assertUnchanged(table, row, changes), updateOf(table, row, changes), rowOf(table, row)]),
+    save,
     remove: (statements) => run('delete', statements),
   }
+}
+
+/** Says why the statements of `orphanGuardOf` stopped an update. */
+function orphansText(results: readonly Result[]): string {
+  const children = results
+    .flatMap((result) => (result.kind === 'rows' && result.columns.length === 3 ? result.rows : []))
+    .map(([table, columns, count]) => `${countText(Number(count), 'row')} in ${table} (${columns})`)
+  if (children.length === 0)
+    return 'Nothing was changed: the foreign keys have changed. Refresh, and try again.'
+  return `Nothing was changed: ${children.join(' and ')} would still refer to the old value, because foreign keys are off. Change or delete such rows first, or update them together with this row on the SQL page.`
 }
 
 /** Puts the error of a failed assertion into words. */

@@ -25,10 +25,13 @@ export interface Table {
   readonly mayReplace?: boolean
   /** The table's foreign keys, with one entry per column. */
   readonly references: readonly Reference[]
+  /** The foreign keys that refer to this table, likewise. */
+  readonly referrers: readonly Reference[]
 }
 
-interface Reference {
-  /** Identifies the foreign key. All columns of a composite foreign key share the id. */
+export interface Reference {
+  readonly child: string
+  /** Identifies the foreign key within `child`. All columns of a composite foreign key share the id. */
   readonly id: number
   readonly from: string
   readonly table: string
@@ -45,7 +48,8 @@ const SQL = `SELECT l.name, l.type, l.wr, ${COLUMN},
   WHERE l.schema = 'main' AND l.type IN ('table', 'view', 'virtual') AND l.name NOT LIKE 'sqlite~_%' ESCAPE '~' AND c.hidden IS NOT 1
   ORDER BY l.name, c.cid`
 
-const REFERENCES = `SELECT s.name, k.id, k."from", p.name, ifnull(k."to", (SELECT name FROM pragma_table_info(p.name) WHERE pk = k.seq + 1))
+export const REFERENCES = `SELECT s.name, k.id, k."from", p.name AS parent,
+    ifnull(k."to", (SELECT name FROM pragma_table_info(p.name) WHERE pk = k.seq + 1)) AS parent_column
   FROM sqlite_schema s JOIN pragma_foreign_key_list(s.name) k JOIN sqlite_schema p ON p.name = k."table" COLLATE NOCASE
   WHERE s.type = 'table' AND p.type = 'table'`
 
@@ -69,6 +73,13 @@ export async function readSchema(connection: Connection, signal?: AbortSignal): 
     for (const one of (await connection.call<SqlAnswer>('sql', { statements }, { signal })).results)
       if (one.kind === 'rows') byName.get(String(one.rows[0]?.[0]))?.push(...one.rows)
   }
+  const references = (keys?.kind === 'rows' ? keys.rows : []).map(([child, id, from, table, to]) => ({
+    child: String(child),
+    id: Number(id),
+    from: String(from),
+    table: String(table),
+    to: String(to),
+  }))
   return [...byName].map(([name, rows]) => {
     const named = rows.filter(([, , , column]) => column !== null)
     const columns = named.map(([, , , column = '', type = '', required, hidden, place]) => ({
@@ -79,19 +90,12 @@ export async function readSchema(connection: Connection, signal?: AbortSignal): 
       keyPlace: Number(place),
     }))
     const isView = rows[0]?.[1] === 'view'
-    const references = (keys?.kind === 'rows' ? keys.rows : [])
-      .filter(([child]) => child === name)
-      .map(([, id, from, table, to]) => ({
-        id: Number(id),
-        from: String(from),
-        table: String(table),
-        to: String(to),
-      }))
     return {
       name,
       isView,
       columns,
-      references,
+      references: references.filter(({ child }) => child === name),
+      referrers: references.filter(({ table }) => table === name),
       mayReplace: rows[0]?.[8] === 1,
       key: isView ? [] : keyOf(columns, rows[0]?.[2] === 1),
     }
@@ -129,6 +133,10 @@ export interface Place {
 export interface Statement {
   readonly sql: string
   readonly args: readonly Cell[]
+}
+
+export function plain(sql: string): Statement {
+  return { sql, args: [] }
 }
 
 export interface Sort {

@@ -82,6 +82,16 @@ async function confirmDelete() {
   await isClosed()
   expect(await count('members')).toBe(1)
 }
+async function logInAsWriter(name: string) {
+  const { text } = await call('key-issue', { name, rights: ['read', 'write'] })
+  await open('tables')
+  await button('Log in').click()
+  await page.getByRole('textbox', { name: 'API key' }).fill(text)
+  await button('Log in').click()
+  await button('Log out').waitFor()
+  onTestFinished(() => page.evaluate('sessionStorage.clear()'))
+  return text
+}
 const CASCADE = 'This also deletes 2 rows from tasks.'
 const SET_NULL = 'This sets tasks.assignee to NULL in 3 rows.'
 
@@ -246,17 +256,122 @@ describe('console deletes', { tags: ['ci'] }, () => {
 
   test('counts with a key that may only read and write', async () => {
     await create()
-    const { text } = await call('key-issue', { name: 'writer', rights: ['read', 'write'] })
-    await open('tables')
-    await button('Log in').click()
-    await page.getByRole('textbox', { name: 'API key' }).fill(text)
-    await button('Log in').click()
-    await button('Log out').waitFor()
-    onTestFinished(() => page.evaluate('sessionStorage.clear()'))
+    const text = await logInAsWriter('writer')
     await askToDelete()
     await effects().toEqual([CASCADE, SET_NULL])
     await confirmDelete()
     expect((await post('dry-run', { statements: [{ sql: 'DELETE FROM tasks' }] }, text)).status).toBe(403)
+  })
+})
+
+describe('console edits of a parent', { tags: ['ci'] }, () => {
+  const cell = (at: number) => page.locator('td[tabindex]').nth(at)
+  async function edit(at: number, text: string) {
+    await cell(at).press('Enter')
+    await cell(at).getByRole('textbox').fill(text)
+    await page.keyboard.press('Enter')
+  }
+  const alert = () => page.getByRole('alert').innerText()
+  const members = () => sql('SELECT * FROM members')
+  const replaced = (schema: string) => `DROP TABLE tasks; DROP TABLE members; ${schema}`
+  const ORPHANS = '4 rows in tasks (assignee) and 2 rows in tasks (owner)'
+
+  test('a cell and an open row keep a key that has children, with foreign keys off', async () => {
+    await create({ keys: 'OFF', more: 'INSERT INTO tasks VALUES (6, 99, NULL)' })
+    await open('tables/members')
+    await edit(0, '7')
+    expect(await alert()).toContain(ORPHANS)
+    await screenshot('orphans-cell')
+    await button('Discard').click()
+    await button('Edit row 1').click()
+    await dialog().getByLabel('id', { exact: true }).fill('7')
+    await dialog().getByLabel('name', { exact: true }).fill('Anna')
+    await button('Save').click()
+    expect(await alert()).toContain(ORPHANS)
+    await screenshot('orphans-row')
+    expect(await count("members WHERE id = 1 AND name = 'Ann'")).toBe(1)
+    expect(JSON.stringify(await call('requests', {}))).not.toContain('bad JSON path')
+    await sql('DELETE FROM tasks WHERE id < 6')
+    await button('Save').click()
+    await isClosed()
+    expect(await count("members WHERE id = 7 AND name = 'Anna'")).toBe(1)
+  })
+
+  test.each([
+    [
+      'a composite key that ignores case',
+      `CREATE TABLE members (a TEXT COLLATE NOCASE, b, PRIMARY KEY (a, b)) WITHOUT ROWID;
+        CREATE TABLE tasks ("x y", z, FOREIGN KEY ("x y", z) REFERENCES MEMBERS (A, B));
+        INSERT INTO members VALUES ('ann', 1), ('ann', 2); INSERT INTO tasks VALUES ('ANN', 1), ('ann', 2)`,
+      '1 row in tasks (x y, z)',
+    ],
+    [
+      'a generated column',
+      `CREATE TABLE members (a, b AS (upper(a)) UNIQUE); CREATE TABLE tasks (b REFERENCES members (b));
+        INSERT INTO members VALUES ('ann'); INSERT INTO tasks VALUES ('ANN')`,
+      '1 row in tasks (b)',
+    ],
+    [
+      'its own table',
+      'CREATE TABLE members (id INTEGER PRIMARY KEY, boss REFERENCES members); INSERT INTO members VALUES (1, 1), (2, 1)',
+      '2 rows in members (boss)',
+    ],
+    [
+      'a trigger that skips the update',
+      `CREATE TABLE members (id PRIMARY KEY); CREATE TABLE tasks (owner REFERENCES members);
+        INSERT INTO members VALUES (1); INSERT INTO tasks VALUES (1);
+        CREATE TRIGGER skip BEFORE UPDATE ON members BEGIN SELECT RAISE(IGNORE); END`,
+      'prevented the update',
+    ],
+  ])('nothing changes with %s', async (_, schema, message) => {
+    await create({ keys: 'OFF', more: replaced(schema) })
+    const before = await members()
+    await open('tables/members')
+    await edit(0, '7')
+    expect(await alert()).toContain(message)
+    expect(await members()).toEqual(before)
+  })
+
+  test.each([
+    ['another column', { keys: 'OFF' }, 1],
+    [
+      'a key whose children a trigger moves',
+      {
+        keys: 'OFF',
+        more: `CREATE TRIGGER move AFTER UPDATE ON members BEGIN UPDATE tasks SET owner = new.id WHERE owner = old.id;
+          UPDATE tasks SET assignee = new.id WHERE assignee = old.id; END`,
+      },
+      0,
+    ],
+    ['a key that cascades', { assignee: 'ON UPDATE CASCADE', more: 'UPDATE tasks SET owner = 2' }, 0],
+  ])('%s is saved', async (_, schema, at) => {
+    await create(schema)
+    await open('tables/members')
+    await edit(at, '7')
+    await expect.poll(async () => (await members()).map((row) => String(row[at]))).toContain('7')
+  })
+
+  test('a key that may only read and write gets the same check', async () => {
+    await create({ keys: 'OFF' })
+    await logInAsWriter('editor')
+    await open('tables/members')
+    await edit(1, 'Anna')
+    await expect.poll(() => count("members WHERE name = 'Anna'")).toBe(1)
+    await edit(0, '7')
+    expect(await alert()).toContain(ORPHANS)
+  })
+
+  test('a child table that is newer than the page is noticed', async () => {
+    await create({ keys: 'OFF', more: 'DROP TABLE tasks' })
+    await open('tables/members')
+    await shows('Ann')
+    await sql('CREATE TABLE tasks (owner REFERENCES members); INSERT INTO tasks VALUES (1)')
+    await edit(0, '7')
+    expect(await alert()).toContain('foreign keys have changed')
+    await button('Refresh').click()
+    await page.getByRole('alert').waitFor({ state: 'detached' })
+    await edit(0, '7')
+    expect(await alert()).toContain('1 row in tasks (owner)')
   })
 })
 
