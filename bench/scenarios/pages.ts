@@ -50,9 +50,9 @@ const SETUPS = {
         warmUp: 4,
       },
       { id: 'file', label: 'Pages, 32 clients, beside a local file', clients: 32, peer: 'sqlite', warmUp: 6 },
-      { id: 'mixed', ...MIXED, target: 0.9 },
-      { id: 'writes-32', label: 'Transactions, 32 clients', clients: 32, writes: 1, warmUp: 15 },
-      { id: 'writes-1', label: 'Transactions, 1 client', clients: 1, writes: 1, target: 0.28, warmUp: 2 },
+      { id: 'mixed', ...MIXED, target: 1 },
+      { id: 'writes-32', label: 'Transactions, 32 clients', clients: 32, writes: 1, target: 0.7, warmUp: 15 },
+      { id: 'writes-1', label: 'Transactions, 1 client', clients: 1, writes: 1, target: 0.3, warmUp: 2 },
     ],
   },
   next: {
@@ -64,7 +64,8 @@ const SETUPS = {
     cases: [
       { id: 'pages-32', label: 'Pages, 32 clients', clients: 32, target: 1, warmUp: 20 },
       { id: 'pages-1', label: 'Pages, 1 client', clients: 1, target: 0.5, warmUp: 4 },
-      { id: 'mixed', ...MIXED },
+      { id: 'mixed', ...MIXED, target: 0.85 },
+      { id: 'writes-32', label: 'Transactions, 32 clients', clients: 32, writes: 1, target: 0.6, warmUp: 15 },
       { id: 'writes-1', label: 'Transactions, 1 client', clients: 1, writes: 1, warmUp: 15 },
     ],
   },

@@ -144,6 +144,9 @@ export const KEPT_ACCESS_LEVEL = 9
 /** From this level on, every member can run deployments with read-only code, workers and one-off scripts. */
 export const READ_ONLY_CODE_LEVEL = 9
 
+/** From this level on, a node's transactions share one write lease, and their commits travel together. */
+export const SHARED_LEASES_LEVEL = 9
+
 /** Throws if this version does not support the feature level. The replica cannot continue then. */
 export function checkLevel(featureLevel: number): number {
   if (featureLevel <= NEWEST_LEVEL) return featureLevel

@@ -1,4 +1,4 @@
-export { errorDetailsFromWire, errorDetailsToWire } from './errors.ts'
+export { errorDetailsFromWire, errorDetailsToWire, errorFromWire, errorToWire } from './errors.ts'
 export { FrameDecoder, framePrefix } from './framing.ts'
 export * from './generated/batch.ts'
 export * from './generated/certificate.ts'

@@ -8,6 +8,7 @@
 import { type Authorization, isBound, type Reauthorizer, reauthorize } from '../../api/access/index.ts'
 import { countdown, DebrosError, type Sharer, waitWithin } from '../../base/index.ts'
 import type { PeerAddress, Rpc } from '../../p2p/index.ts'
+import { OrderedRequests } from '../../wire/index.ts'
 import { requestIdFromWire, requestIdToWire } from '../codec/command-codec.ts'
 import {
   authorizationFromWire,
@@ -17,9 +18,10 @@ import {
 } from '../codec/principal-codec.ts'
 import type { CallLimits, Consensus } from '../consensus.ts'
 import type { Admission, Cost, LogSharer, Turn } from './admission.ts'
+import { decodeOutcomes, encodeOutcomes, type Log, runInOrder } from './in-order.ts'
 import type { LoadShedder } from './load-shedder.ts'
 import { freshRequestId, sinceFirst } from './requests.ts'
-import { Attempts, notLeader, type Router } from './router.ts'
+import { type Attempt, Attempts, asRemoteFailure, notLeader, type Router } from './router.ts'
 import type { WriteLeases } from './write-leases.ts'
 
 export interface ProposerComponents {
@@ -49,7 +51,7 @@ export type RequestName = { readonly id: string; readonly since: number }
 /** A request on the leader: its caller, and the log as that caller may use it. */
 export interface LeaderCall {
   readonly authorization: Authorization
-  readonly log: Pick<Consensus, 'propose'>
+  readonly log: Log
 }
 
 /** The leader's side of one kind of request. Released versions use these wire formats, so they must not change. */
@@ -90,6 +92,28 @@ interface SubmitOptions {
   readonly kind?: 'read' | 'write'
 }
 
+/** A write of a trusted caller, see {@link Proposer.submitInOrder}. */
+export interface OrderedRequest<Write> {
+  readonly write: Write
+  readonly requestId: string
+  readonly authorization: Authorization
+  readonly limits: CallLimits
+}
+
+interface Pending<Write> extends OrderedRequest<Write> {
+  readonly at: number
+  readonly attempts: Attempts
+  readonly since: ReturnType<typeof sinceFirst>
+}
+
+/** Who makes a request, and how it reaches the log. */
+interface Sender extends Pick<SubmitOptions, 'authorization' | 'sharer'> {
+  /** @default the node's log */
+  readonly log?: Log | undefined
+  /** The write lease that the request shares with others. */
+  readonly leaseId?: string | undefined
+}
+
 const NO_HEAD: WriteHead = { requestId: new Uint8Array(), sinceIndex: 0, timeoutMs: 0 }
 
 export class Proposer<Write, Result> {
@@ -100,6 +124,13 @@ export class Proposer<Write, Result> {
     this.#components = components
     this.#kind = kind
     components.rpc.handle(kind.method, 'member', (bytes, { signal }) => this.#serve(bytes, signal))
+    if (kind.leased === undefined) return
+    components.rpc.handle(`${kind.method}/ordered`, 'member', async (bytes, { signal }) => {
+      const { leaseId, requests } = OrderedRequests.decode(bytes)
+      const serve = (request: Uint8Array, log: Log) =>
+        this.#serve(request, signal, { log, leaseId: requestIdFromWire(leaseId) })
+      return encodeOutcomes(await runInOrder(components.consensus, requests, serve))
+    })
   }
 
   /** Runs the request on the leader, with retries. Rejects as {@link Router.backOff} does. */
@@ -111,8 +142,7 @@ export class Proposer<Write, Result> {
   }
 
   async #submit(write: Write, call: SubmitOptions, limits: CallLimits, bytes: number): Promise<Result> {
-    const { consensus, router, featureLevel, identity } = this.#components
-    const { authorization, sharer } = call
+    const { consensus, router, featureLevel } = this.#components
     const { requestId: id = freshRequestId(), since = sinceFirst(() => consensus.commitIndex) } = call
     const kind = this.#kind
     const attempts = new Attempts(call.kind ?? 'write', limits)
@@ -123,36 +153,105 @@ export class Proposer<Write, Result> {
         const leader = router.remoteLeader()
         if (leader === undefined)
           return await this.#runOnLeader(write, { id, since: since(attempt) }, attempt, call, bytes)
-        const { timeoutMs } = attempt
-        const head = {
-          requestId: requestIdToWire(id),
-          sinceIndex: since(attempt),
-          timeoutMs,
-          sharer,
-          ...authorizationToWire(authorization, identity),
-        }
-        return kind.decodeResult(
-          await router.forward(leader, kind.method, kind.encode(write, head), attempt),
-          leader,
-        )
+        const request = this.#encode(write, { id, since: since(attempt) }, attempt, call)
+        return kind.decodeResult(await router.forward(leader, kind.method, request, attempt), leader)
       } catch (error) {
         await router.backOff(attempts, error)
       }
     }
   }
 
+  #encode(write: Write, { id, since }: RequestName, { timeoutMs }: CallLimits, sender: Sender): Uint8Array {
+    const caller = authorizationToWire(sender.authorization, this.#components.identity)
+    const head = { requestId: requestIdToWire(id), sinceIndex: since, timeoutMs, sharer: sender.sharer }
+    return this.#kind.encode(write, { ...head, ...caller })
+  }
+
+  /**
+   * Like {@link submit}, for writes under one lease that must be applied in order. Each is an entry with its own rights
+   * and outcome, and may fail already when it is built. Those that need a retry are sent together again.
+   */
+  async submitInOrder(
+    requests: readonly (() => OrderedRequest<Write>)[],
+    leaseId: string,
+  ): Promise<PromiseSettledResult<Result>[]> {
+    const { consensus, router } = this.#components
+    const outcomes: PromiseSettledResult<Result>[] = []
+    let pending: Pending<Write>[] = []
+    for (const [at, build] of requests.entries()) {
+      try {
+        const request = build()
+        const since = sinceFirst(() => consensus.commitIndex)
+        pending.push({ ...request, at, since, attempts: new Attempts('write', request.limits) })
+      } catch (reason) {
+        outcomes[at] = { status: 'rejected', reason }
+      }
+    }
+    while (pending.length > 0) {
+      const attempted = await this.#attemptInOrder(pending, leaseId).catch((reason: unknown) =>
+        pending.map(() => ({ status: 'rejected', reason }) as const),
+      )
+      const retries = pending.map(async (one, i) => {
+        const outcome = attempted[i] as PromiseSettledResult<Result> // one for each
+        outcomes[one.at] = outcome
+        if (outcome.status === 'fulfilled') return []
+        try {
+          await router.backOff(one.attempts, outcome.reason)
+          return [one]
+        } catch (reason) {
+          outcomes[one.at] = { status: 'rejected', reason }
+          return []
+        }
+      })
+      pending = (await Promise.all(retries)).flat()
+    }
+    return outcomes
+  }
+
+  async #attemptInOrder(pending: readonly Pending<Write>[], leaseId: string) {
+    const { consensus, router } = this.#components
+    const kind = this.#kind
+    const all = pending.map(({ attempts, since, requestId: id, write, authorization }) => {
+      const attempt: Attempt = attempts.next()
+      return { write, authorization, attempt, left: countdown(attempt), name: { id, since: since(attempt) } }
+    })
+    const leader = router.remoteLeader()
+    if (leader === undefined)
+      return await runInOrder(consensus, all, async ({ write, name, left, authorization }, log) =>
+        this.#runOnLeader(write, name, left(), { authorization, log, leaseId }, 0),
+      )
+    const requests = all.map((one) => this.#encode(one.write, one.name, one.attempt, one))
+    const message = OrderedRequests.encode({ leaseId: requestIdToWire(leaseId), requests })
+    const timeoutMs = Math.max(...all.map(({ attempt }) => attempt.timeoutMs))
+    const response = await router.forward(leader, `${kind.method}/ordered`, message, { timeoutMs })
+    return await Promise.allSettled(
+      decodeOutcomes(response).map(async (result) => {
+        try {
+          return kind.decodeResult(result(), leader)
+        } catch (error) {
+          throw asRemoteFailure(error)
+        }
+      }),
+    )
+  }
+
   /** Handles a request forwarded by a member that believes this node to be the leader. */
-  async #serve(bytes: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+  async #serve(
+    bytes: Uint8Array,
+    signal: AbortSignal,
+    via?: Pick<Sender, 'log' | 'leaseId'>,
+  ): Promise<Uint8Array> {
     // The member retries, by when this node has raised the level, or has given way to an older member.
     if (!this.#components.featureLevel.isServed) throw notLeader()
     const kind = this.#kind
     const { write, head } = await kind.receive(bytes)
     const request = { id: requestIdFromWire(head.requestId), since: head.sinceIndex }
     const { timeoutMs, sharer } = head
-    const caller = { authorization: authorizationFromWire(head), sharer }
+    const caller = { authorization: authorizationFromWire(head), sharer, ...via }
     const run = () => this.#runOnLeader(write, request, { timeoutMs, signal }, caller, bytes.length)
     // The lease holder's commit is never shed, because all waiters for the lease depend on it.
-    const isHolder = this.#components.writeLeases?.queues.isHolder(kind.leased?.(write) ?? '', request.id)
+    const leaseId = via?.leaseId ?? request.id
+    const isHolder = this.#components.writeLeases?.queues.isHolder(kind.leased?.(write) ?? '', leaseId)
     const shedder = isHolder ? undefined : kind.shedder?.(write)
     return kind.encodeResult(await (shedder?.run(run, sharer) ?? run()), write)
   }
@@ -161,19 +260,20 @@ export class Proposer<Write, Result> {
     write: Write,
     request: RequestName,
     limits: CallLimits,
-    { authorization, sharer }: Pick<SubmitOptions, 'authorization' | 'sharer'>,
+    { authorization, sharer, leaseId, log: ownLog = this.#components.consensus }: Sender,
     bytes: number,
   ): Promise<Result> {
     const schedule = (left: CallLimits, log: LeaderCall['log']): Promise<Result> =>
-      this.#schedule(write, request, left, { authorization, log, sharer }, bytes)
-    if (!isBound(authorization.principal)) return schedule(limits, this.#components.consensus)
-    return this.#reauthorized(authorization, limits, schedule)
+      this.#schedule(write, request, left, { authorization, log, sharer, leaseId }, bytes)
+    if (!isBound(authorization.principal)) return schedule(limits, ownLog)
+    return this.#reauthorized(authorization, limits, ownLog, schedule)
   }
 
   /** Runs a request whose caller's rights are in the log, and so may have been withdrawn. */
   async #reauthorized(
     authorization: Authorization,
     limits: CallLimits,
+    log: Log,
     run: (limits: CallLimits, log: LeaderCall['log']) => Promise<Result>,
   ): Promise<Result> {
     const { consensus, identity } = this.#components
@@ -191,7 +291,7 @@ export class Proposer<Write, Result> {
     const result = await run(left(), {
       propose: (data, turn) => {
         hasProposed = true
-        return consensus.propose(data, turn, check)
+        return log.propose(data, turn, check)
       },
     })
     if (!hasProposed || this.#kind.changesRights) return result
@@ -208,7 +308,7 @@ export class Proposer<Write, Result> {
     write: Write,
     request: RequestName,
     limits: CallLimits,
-    { sharer, ...call }: LeaderCall & { readonly sharer: Sharer | undefined },
+    { sharer, leaseId = request.id, ...call }: LeaderCall & Pick<Sender, 'sharer' | 'leaseId'>,
     bytes: number,
   ): Promise<Result> {
     const { admission, writeLeases: { queues } = {} } = this.#components
@@ -223,7 +323,7 @@ export class Proposer<Write, Result> {
     }
     const blocked = (left: () => CallLimits): Promise<void> | undefined =>
       isLeased
-        ? queues.blocked({ share: namespace, caller: sharer?.caller, id: request.id, bytes }, left)
+        ? queues.blocked({ share: namespace, caller: sharer?.caller, id: leaseId, bytes }, left)
         : undefined
     const unscheduled = (turn: CallLimits, left = countdown(turn)): Promise<Result> =>
       blocked(left)?.then(() => unscheduled(left(), left)) ?? run(turn)

@@ -259,10 +259,7 @@ export class Router {
       return await send(call.signal)
     } catch (error) {
       if (call.isSuperseded) throw responseMissing('another node leads now', error)
-      if (!(error instanceof DebrosError) || error.code !== 'RAFT_STOPPED') throw error
-      // Report a leader that has stopped in the same way as a broken connection.
-      if (error.outcome === 'unknown') throw responseMissing('the leader stopped', error)
-      throw new DebrosError('PEER_UNREACHABLE', 'the leader stopped', { retryable: true, cause: error })
+      throw asRemoteFailure(error)
     } finally {
       this.#calls.delete(call)
       call.close()
@@ -287,6 +284,13 @@ export class Router {
       if (signal?.aborted === true) end()
     })
   }
+}
+
+/** Reports a leader that has stopped in the same way as a broken connection. */
+export function asRemoteFailure(error: unknown): unknown {
+  if (!(error instanceof DebrosError) || error.code !== 'RAFT_STOPPED') return error
+  if (error.outcome === 'unknown') return responseMissing('the leader stopped', error)
+  return new DebrosError('PEER_UNREACHABLE', 'the leader stopped', { retryable: true, cause: error })
 }
 
 function responseMissing(message: string, cause: unknown): DebrosError {

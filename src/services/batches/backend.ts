@@ -2,8 +2,8 @@
 import type { Holder } from '../../base/index.ts'
 import type { CallLimits, WriteLease } from '../../cluster/index.ts'
 import type { Clock } from '../../raft/index.ts'
-import type { AppliedBatch, Draft, DraftOutcome } from '../../sql/index.ts'
-import type { SessionState, SqlBatch } from '../../sql/portable/index.ts'
+import type { AppliedBatch, Draft, DraftOutcome, SqlResult } from '../../sql/index.ts'
+import type { BatchStep, SessionState, SqlBatch } from '../../sql/portable/index.ts'
 import type { SqlCaller } from '../sql/database-service.ts'
 
 export interface BatchCaller extends SqlCaller {
@@ -20,6 +20,17 @@ export interface RunningCall extends BatchCaller {
 
 export type Lease = Pick<WriteLease, 'isHeld' | 'during' | 'release'>
 
+/** A transaction with a turn in its namespace's line (line.ts), which is its lease and its draft in one. */
+export interface LineTransaction extends Lease, Draft {
+  /** Proposes the commit, and starts the next turn at once. Undefined if the transaction has become a draft. */
+  commitInLine(
+    entry: NonNullable<DraftOutcome['commit']>,
+    call: RunningCall,
+  ): Promise<readonly SqlResult[]> | undefined
+  /** Takes the line's lease for a commit of its own. Resolves with that commit's id, unless the turn has ended. */
+  takeLease(): Promise<string | undefined>
+}
+
 export interface BatchBackend {
   readonly clock: Pick<Clock, 'now' | 'after'>
   /** A request id that cannot be guessed. */
@@ -31,6 +42,8 @@ export interface BatchBackend {
    * any.
    */
   admit(call: RunningCall): Promise<Holder>
+  /** Waits for a turn, after a read index. Undefined if the transaction needs a lease and a draft of its own. */
+  joinLine?(begin: BatchStep, state: SessionState, call: RunningCall): Promise<LineTransaction | undefined>
   acquire(namespace: string, commitId: string, limits: CallLimits): Promise<Lease>
   /** Resolves once this node has applied all entries of the namespace that were committed before the call. */
   readIndex(namespace: string, limits: CallLimits): Promise<void>

@@ -194,6 +194,8 @@ export class BatchConnection {
     const result = results[at]
     const hadBegun = this.open !== undefined || outcome.results.length > 1
     this.#transaction = result?.kind === 'error' && hadBegun ? abortedBy(result) : undefined
+    // A conflict that is found at the end leaves nothing to roll back, and pools reuse such a connection.
+    if (result?.kind === 'error' && result.code === 'SQLITE_BUSY') this.#transaction = COMMIT_FAILED
   }
 }
 

@@ -4,7 +4,7 @@
  * reacquires the lease and rebases the draft.
  */
 import { assert, DebrosError, type FairSlots, hasErrorCode } from '../../base/index.ts'
-import { beginningOf, type Draft, type DraftOutcome, draftConflict } from '../../sql/index.ts'
+import { batchOutcomeOf, beginningOf, type Draft, type DraftOutcome, draftConflict } from '../../sql/index.ts'
 import {
   type BatchStep,
   BEGIN_REHEARSAL,
@@ -12,7 +12,7 @@ import {
   type SqlBatch,
   type StepResult,
 } from '../../sql/portable/index.ts'
-import type { BatchBackend, Lease, RunningCall } from './backend.ts'
+import type { BatchBackend, Lease, LineTransaction, RunningCall } from './backend.ts'
 
 /**
  * The fraction of a call's timeout that may be spent waiting for the write lease or the draft. Giving up early leaves
@@ -23,6 +23,7 @@ const WAIT_SHARE = 0.9
 /** A transaction that spans several requests. Calls must not overlap. Close it after any call rejects. */
 export class OpenTransaction {
   readonly #backend: BatchBackend
+  readonly #begin: BatchStep
   readonly #commitId: string
   /** Whether the transaction began with READONLY, in which case SQLite rejects its writes. */
   readonly #isReadOnly: boolean
@@ -30,14 +31,17 @@ export class OpenTransaction {
   #releaseSlot: (() => void) | undefined
   #lease: Lease | undefined
   #draft: Draft | undefined
+  #inLine: LineTransaction | undefined
   /**
    * Whether the draft (the uncommitted state) was just opened or rebased. If so, the next steps run even if the write
    * lease has been lost. This prevents a livelock in which a slow rebase loses the lease, which forces another rebase.
    */
   #isFresh = true
 
-  constructor(backend: BatchBackend, { sql }: BatchStep) {
+  constructor(backend: BatchBackend, begin: BatchStep) {
+    const { sql } = begin
     this.#backend = backend
+    this.#begin = begin
     this.#commitId = backend.newId()
     this.#isReadOnly = beginningOf(sql) === 'read-only'
     this.#isRehearsal = sql === BEGIN_REHEARSAL
@@ -49,13 +53,20 @@ export class OpenTransaction {
    */
   async open(state: SessionState, call: RunningCall, slots: FairSlots): Promise<void> {
     const holder = await this.#backend.admit(call)
-    if (call.mayWrite && !this.#isReadOnly && !this.#isRehearsal) await this.#acquire(call)
+    if (call.mayWrite && !this.#isReadOnly && !this.#isRehearsal) {
+      this.#inLine = await waitForTurn(call, (waiting) =>
+        this.#backend.joinLine?.(this.#begin, state, waiting),
+      )
+      this.#lease = this.#draft = this.#inLine
+      if (this.#inLine === undefined) await this.#acquire(call)
+    }
     this.#releaseSlot = slots.take(holder)
     if (this.#releaseSlot === undefined) {
       holder.count?.('rejections', 1)
       const message = 'too many transactions are open on this node; end one, or try again shortly'
       throw new DebrosError('TRANSACTION_BUSY', message, { retryable: true })
     }
+    if (this.#inLine !== undefined) return
     await this.#busy(async () => {
       // Catch up first. A transaction without writes is not validated at commit, so it must not begin on stale data.
       await this.#backend.readIndex(call.namespace, call.left())
@@ -96,17 +107,26 @@ export class OpenTransaction {
     entry: NonNullable<DraftOutcome['commit']>,
     batch: SqlBatch,
     call: RunningCall,
-    requestId = this.#commitId,
+    requestId?: string,
   ): Promise<StepResult> {
     if (!call.mayWrite) throw new DebrosError('NOT_AUTHORIZED', 'the caller has lost the right to write')
     if (this.#isRehearsal) throw new DebrosError('SQL_REFUSED', 'a rehearsal cannot commit')
-    // While the write lease is held, it blocks all writes except the commit whose id it was acquired with. So if the
-    // commit uses a different request id, release the lease first, or the transaction would block itself.
-    if (requestId !== this.#commitId) this.#lease?.release()
-    const { results } = await this.#busy(() => this.#backend.commit(entry, batch, call, requestId))
-    this.#lease?.release(true)
+    const inLine = requestId === undefined ? this.#inLine?.commitInLine(entry, call) : undefined
+    const { results } = inLine
+      ? batchOutcomeOf(await inLine, batch)
+      : await this.#commitAlone(entry, batch, call, requestId)
     assert(results[0] !== undefined, 'a commit has a result')
     return results[0]
+  }
+
+  async #commitAlone(...[entry, batch, call, named]: Parameters<OpenTransaction['commit']>) {
+    const leaseId = (await this.#inLine?.takeLease()) ?? this.#commitId
+    // While the write lease is held, it blocks all writes except the commit whose id it was acquired with. So if the
+    // commit uses a different request id, release the lease first, or the transaction would block itself.
+    if (named !== undefined) this.#lease?.release()
+    const outcome = await this.#busy(() => this.#backend.commit(entry, batch, call, named ?? leaseId))
+    this.#lease?.release(true)
+    return outcome
   }
 
   get draft(): Draft {
@@ -121,17 +141,30 @@ export class OpenTransaction {
     this.#draft?.close()
   }
 
-  async #acquire({ namespace, left }: RunningCall): Promise<void> {
-    const { timeoutMs, signal } = left()
-    const limits = { timeoutMs: Math.ceil(timeoutMs * WAIT_SHARE), signal }
-    this.#lease = await this.#backend.acquire(namespace, this.#commitId, limits).catch((error: unknown) => {
-      const isContended = hasErrorCode(error, 'CALL_TIMEOUT') || hasErrorCode(error, 'RAFT_BUSY')
-      throw isContended ? draftConflict('other transactions are writing to the namespace') : error
-    })
+  async #acquire(call: RunningCall): Promise<void> {
+    this.#lease?.release()
+    this.#lease = await waitForTurn(call, ({ namespace, left }) =>
+      this.#backend.acquire(namespace, this.#commitId, left()),
+    )
   }
 
   #busy<T>(work: () => Promise<T>): Promise<T> {
     return this.#lease?.during(work) ?? work()
+  }
+}
+
+async function waitForTurn<T>(call: RunningCall, wait: (call: RunningCall) => Promise<T> | T): Promise<T> {
+  const { timeoutMs, signal } = call.left()
+  const waitMs = Math.ceil(timeoutMs * WAIT_SHARE)
+  const left = () => ({ timeoutMs: Math.max(1, call.left().timeoutMs - (timeoutMs - waitMs)), signal })
+  try {
+    return await wait({ ...call, left })
+  } catch (error) {
+    if (hasErrorCode(error, 'CALL_TIMEOUT'))
+      throw draftConflict(`it has waited ${waitMs} ms for other transactions that write to the namespace`)
+    throw hasErrorCode(error, 'RAFT_BUSY')
+      ? draftConflict('too many transactions wait to write to the namespace')
+      : error
   }
 }
 

@@ -208,9 +208,12 @@ export function pragmasOf({ settings }: SessionState): string[] {
 
 /** Whether the command has settings that require a dedicated connection. */
 export function hasSettings({ batch }: Pick<SqlCommand, 'batch'>): boolean {
-  if (batch === undefined) return false
-  const { state } = planOf(batch)
-  return CARRIED.some(({ setting }) => state.settings[setting] === 1) || pragmasOf(state).length > 0
+  return batch !== undefined && !hasDefaultSettings(planOf(batch).state)
+}
+
+/** Whether the session can share a connection with others. */
+export function hasDefaultSettings(state: SessionState): boolean {
+  return CARRIED.every(({ setting }) => state.settings[setting] !== 1) && pragmasOf(state).length === 0
 }
 
 /**

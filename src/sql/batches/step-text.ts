@@ -3,13 +3,19 @@ import { headOf, SqlTokens, unquote } from '../portable/index.ts'
 import { inspectCallerRequest } from '../row-security/caller-request.ts'
 import { actsOnConnection } from '../statements/statement-runner.ts'
 import { AnalysisCache } from '../text/analysis-cache.ts'
-import type { SqlSegment } from '../text/sql-filter.ts'
+import type { SqlSegment, SqlText } from '../text/sql-filter.ts'
 import type { SqlStatement } from '../types.ts'
 
 /** Matches BEGIN, including libSQL's READONLY extension. */
 const BEGIN =
   /^BEGIN(?: DEFERRED| IMMEDIATE| EXCLUSIVE| (READONLY))?(?: TRANSACTION(?: (READONLY))?)?(?: ;)?$/
 
+const END = /^(COMMIT|END|ROLLBACK)(?: TRANSACTION)?(?: ;)?$/
+const DATA_VERB = /^(?:select|values|insert|replace|update|delete|with)$/
+
+type PlainRole = 'begin' | 'data' | 'commit' | 'rollback'
+
+const roles = new WeakMap<SqlText, PlainRole | undefined>()
 const analyses = new AnalysisCache()
 const backticked = new WeakMap<SqlSegment, string>()
 
@@ -50,6 +56,32 @@ export function setsPragma({ sql }: Pick<SqlStatement, 'sql'>, name: string): bo
 export function beginningOf(sql: string): 'read-only' | 'read-write' | undefined {
   const match = BEGIN.exec(headOf(sql, 6).join(' '))
   return match === null ? undefined : (match[1] ?? match[2]) ? 'read-only' : 'read-write'
+}
+
+/**
+ * What the step does in a transaction that can run inside a larger one. Undefined if it could tell the difference, or
+ * leave something behind in the connection.
+ */
+export function plainRoleOf({ sql, positional, named }: SqlStatement): PlainRole | undefined {
+  const text = analyses.get(sql)
+  if (!roles.has(text)) roles.set(text, roleOf(sql, text))
+  const role = roles.get(text)
+  return role === 'data' || positional.length + Object.keys(named).length === 0 ? role : undefined
+}
+
+function roleOf(sql: string, { segments, refusalAtFirstLevel, writesRules }: SqlText): PlainRole | undefined {
+  const [segment] = segments
+  if (segment === undefined || segments.length > 1 || segment.explain) return undefined
+  if (DATA_VERB.test(segment.verb))
+    return refusalAtFirstLevel === undefined && !writesRules && !segment.reshapes ? 'data' : undefined
+  if (beginningOf(sql) === 'read-write') return 'begin'
+  const [, end] = END.exec(headOf(sql, 4).join(' ')) ?? []
+  return end === undefined ? undefined : end === 'ROLLBACK' ? 'rollback' : 'commit'
+}
+
+/** Whether a write can return only the rows that it inserts, with nothing of other rows but a new id. In doubt, false. */
+export function returnsOwnRow({ sql }: Pick<SqlStatement, 'sql'>): boolean {
+  return /^\s*insert\b/i.test(sql) && !/\b(?:select|in|update)\b/i.test(sql)
 }
 
 /** Replaces double quotes with backticks, which SQLite never interprets as string literals. */

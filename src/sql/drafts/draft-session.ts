@@ -258,7 +258,7 @@ function warmKeyOf({ warm }: DraftComponents, { schemaKey, replay, limits }: Dra
   return `${schemaKey} ${JSON.stringify([settings, limits])}`
 }
 
-function bytesOf({ sql, positional, named }: SqlStatement): number {
+export function bytesOf({ sql, positional, named }: SqlStatement): number {
   let bytes = 0
   for (const value of [sql, ...positional, ...Object.entries(named).flat()]) {
     bytes +=

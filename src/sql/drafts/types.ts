@@ -4,6 +4,7 @@
  * same statements.
  */
 
+import type { RecordedTransaction } from '../batches/types.ts'
 import type {
   BatchOutcome,
   BatchStep,
@@ -21,6 +22,8 @@ export interface DraftInit {
   readonly limits: Partial<
     Record<'stepsMax' | 'valueBytesMax' | 'databaseBytesMax', number> & { countsWork: boolean }
   >
+  /** The transaction so far, which the first call replays. @default a new transaction */
+  readonly replay?: RecordedTransaction | undefined
 }
 
 export interface DraftOutcome extends BatchOutcome {

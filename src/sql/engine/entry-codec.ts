@@ -216,6 +216,14 @@ export function readSqlEntryHead(bytes: Uint8Array): SqlEntryHead | undefined {
   return undefined
 }
 
+/** The namespace of a SQL entry, and the request id of a write, which is empty if it has none. */
+export function readSqlEntryWrite(bytes: Uint8Array): { namespace: string; requestId: string | undefined } {
+  const reader = new ByteReader(bytes)
+  const namespace = readSqlEntryNamespace(bytes) ?? ''
+  if (readSqlEntryHead(bytes)?.mode === 'query') return { namespace, requestId: undefined }
+  return { namespace, requestId: reader.byte() === COMMAND.requestId ? reader.latin1() : '' }
+}
+
 /**
  * Decodes only a SQL entry's namespace. Returns undefined for other kinds of entry. This is separate from
  * `readSqlEntryHead`, whose callers on the apply path do not need the namespace.

@@ -14,8 +14,8 @@ import type { SqliteCode } from '../shipped-sqlite.ts'
 import type { Connection } from '../sqlite/connection.ts'
 import { compileSqlite, type SqliteInstance } from '../sqlite/sqlite-binary.ts'
 import { beginsAsWrite } from '../text/inspect-request.ts'
-import { Recent } from '../text/recent.ts'
 import type { SqlQueryOptions, SqlResult, SqlStatement } from '../types.ts'
+import { Backoffs } from './backoffs.ts'
 import { checksIntegrity, ReadEngine } from './reader-host.ts'
 import { FEED, type VersionUpdate } from './version-feed.ts'
 
@@ -35,18 +35,6 @@ export const READ_BUDGET = Object.freeze({
 })
 /** The maximum number of open sessions. Each has its own SQLite instance, with a cache of up to 4 MiB. */
 const SESSIONS_MAX = 16
-/**
- * The cap on exponential backoff: after a statement fails here, up to this many of its next executions go straight to
- * the reader pool.
- */
-const SKIPS_MAX = 1_024
-/**
- * How many of a namespace's reads go straight to the reader pool after one has exceeded its page budget. Exceeding it
- * destroys the SQLite instance, and a new instance costs as much as dozens of reads. The backoff covers the whole
- * namespace, because if its database is on disk, any statement can fail in the same way.
- */
-const COLD_SKIPS = 128
-const TEXTS = 128
 
 /** The reader's startup data, sent by the main thread. */
 export interface BudgetedReaderInit {
@@ -65,9 +53,7 @@ export class BudgetedReader {
   readonly #words: Int32Array
   readonly #budget: Budget
   readonly #engine: ReadEngine
-  readonly #backoffs = new Recent<{ skips: number; left: number }>(TEXTS)
-  /** The remaining backoff per namespace: how many more reads go straight to the reader pool. */
-  readonly #cold = new Recent<{ left: number }>(TEXTS)
+  readonly #backoffs = new Backoffs()
   #place = 0
   /**
    * Set if a version update failed halfway. Updates are incremental, so further reads would mix pages of different
@@ -124,10 +110,7 @@ export class BudgetedReader {
   accepts(read: BudgetedRead): boolean {
     if (this.#isBroken || stepsOfTexts(read.statements) > READ_BUDGET.textSteps) return false
     if (checksIntegrity(read.statements)) return false // it opens a connection each time
-    const cold = this.#cold.get(read.namespace)
-    if (cold !== undefined && cold.left-- > 0) return false
-    const backoff = this.#backoffs.get(keyOf(read))
-    return backoff === undefined || backoff.left-- <= 0
+    return this.#backoffs.allowsNamespace(read.namespace) && this.#backoffs.allows(keyOf(read))
   }
 
   isOpen(read: BudgetedRead): boolean {
@@ -138,17 +121,8 @@ export class BudgetedReader {
   query(read: BudgetedRead): readonly SqlResult[] | undefined {
     if (this.#isBroken) return undefined
     const results = this.#tryQuery(read)
-    if (this.#budget.hasRefusedPage) {
-      const cold = this.#cold.get(read.namespace)
-      if (cold === undefined) this.#cold.set(read.namespace, { left: COLD_SKIPS })
-      else cold.left = COLD_SKIPS
-    }
-    const key = keyOf(read)
-    const backoff = this.#backoffs.get(key)
-    if (backoff !== undefined) {
-      backoff.skips = results === undefined ? Math.min(2 * backoff.skips + 1, SKIPS_MAX) : 0
-      backoff.left = backoff.skips
-    } else if (results === undefined) this.#backoffs.set(key, { skips: 0, left: 0 })
+    if (this.#budget.hasRefusedPage) this.#backoffs.noteCold(read.namespace)
+    this.#backoffs.note(keyOf(read), results !== undefined)
     return results
   }
 
@@ -181,7 +155,7 @@ const SILENT_FUNCTIONS = { geopoly_json: 1, geopoly_svg: -1 }
 const PURE = 0x800 | 0x20_0000
 const failing = new WeakMap<SqliteInstance, number>()
 
-function leaveToPool(connection: Connection): void {
+export function leaveToPool(connection: Connection): void {
   const { instance } = connection
   const fail = (context: number): undefined => void instance.api._sqlite3_result_error(context, 0, 0)
   const pointer = failing.get(instance) ?? instance.api.addFunction(fail, 'viii')
@@ -195,7 +169,7 @@ function keyOf({ namespace, statements }: BudgetedRead): string {
 }
 
 /** A view of the pages that enforces the current read's budget. */
-class Budget extends Pages {
+export class Budget extends Pages {
   #slices = 0
   #pages = 0
   #endsMs = 0

@@ -81,6 +81,17 @@ export class InlineReads {
     })
   }
 
+  /** Runs a plain read ahead of all others, for a transaction that others wait for. Undefined if it is not short. */
+  now(read: BudgetedRead): readonly SqlResult[] | undefined {
+    const { reader, feed } = this.#local
+    let results: readonly SqlResult[] | undefined
+    if (reader.accepts(read))
+      reader.move(feed.next(), () => {
+        results = this.#run(read, performance.now())
+      })
+    return results
+  }
+
   /** Call this after each new version, because the reader's old one may keep memory alive. */
   releaseMemory(): void {
     const { reader, feed } = this.#local

@@ -18,6 +18,7 @@ import type {
   SqlStats,
   SqlStreamOptions,
 } from '../types.ts'
+import type { Tips } from './tips.ts'
 
 /** A slow read that is still running. */
 export interface RunningRead {
@@ -132,6 +133,8 @@ export interface SqlMachine extends Promised<SqlOperations> {
    * with the same errors as the methods of `Draft`.
    */
   draft(namespace: string, init: DraftInit): Promise<Draft & DryRunner>
+  /** Undefined unless the machine runs, with `readsInline`. */
+  readonly tips?: Pick<Tips, 'suits' | 'of' | 'close'> | undefined
   /** The size of a database without its free pages, after the last completed call. */
   usedBytes(namespace: string): number
   /** Whether the setting is on for the next write to the database. */
