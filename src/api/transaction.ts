@@ -5,7 +5,7 @@
 import { Backoff, DebrosError, TIMER_MS_MAX, toError, withinLimits } from '../base/index.ts'
 import type { SqlValue } from '../sql/index.ts'
 import { checkParameters, NEW_SESSION, type StepError, transactionStepOf } from '../sql/portable/index.ts'
-import type { BatchResponse, BatchService } from './batches.ts'
+import { type BatchResponse, type BatchService, hasDraft } from './batches.ts'
 import type { RowValues, StatementInput, StatementParameters } from './database.ts'
 import type { CallOptions } from './options.ts'
 import { type QueryResult, queryResultOfStep } from './sql-calls.ts'
@@ -59,9 +59,9 @@ export async function runInteractive<T>(
     })
   const backoff = new Backoff(BACKOFF)
   for (let count = 1; ; count++) {
-    const attempt = new Attempt(batches, readOnly ? 'BEGIN TRANSACTION READONLY' : 'BEGIN', options)
+    const attempt = new Attempt(batches, readOnly ? 'BEGIN TRANSACTION READONLY' : 'BEGIN IMMEDIATE', options)
     try {
-      const value = await limited(() => new Scope(attempt).run(work))
+      const value = await limited(() => new Scope(attempt).run(work).catch((error) => attempt.confirm(error)))
       await attempt.commit()
       return value
     } catch (error) {
@@ -97,19 +97,19 @@ class Attempt {
     this.#options = { ...options, signal: this.#ended.signal }
   }
 
-  async send(input: StatementInput, isCommit = false): Promise<QueryResult> {
+  async send(input: StatementInput, end?: 'commit' | 'rollback'): Promise<QueryResult> {
     if (this.failure !== undefined) throw this.failure
     const { state, transaction } = this.#last
     const step = toStatement(input)
     const condition = { type: 'ok', step: 0 } as const
     const steps = transaction ? [step] : [toStatement(this.#begin), { ...step, condition }]
     const response = await this.#batches.run({ steps, state, transaction }, this.#options).catch((cause) => {
-      this.failure = cause instanceof DebrosError ? rejectionOf(cause, isCommit) : toError(cause)
+      this.failure = cause instanceof DebrosError ? rejectionOf(cause, end === 'commit') : toError(cause)
       throw this.failure
     })
     this.#last = response
     const failed = response.results.find((result) => result.kind === 'error')
-    if (failed === undefined && (isCommit || response.transaction))
+    if (failed === undefined && (end || response.transaction))
       return queryResultOfStep(response.results.at(-1))
     const error = failed ? errorOf(failed) : commitUnknown()
     if (error.details?.keptChanges) this.#partial.add(error)
@@ -129,7 +129,21 @@ class Attempt {
   }
 
   async commit(): Promise<void> {
-    if (this.failure !== undefined || this.#last.transaction !== undefined) await this.send('COMMIT', true)
+    if (this.failure !== undefined || this.#last.transaction !== undefined)
+      await this.send('COMMIT', 'commit')
+  }
+
+  /**
+   * Rolls back, and rethrows the callback's error. That may rest on a count of changes, which is given before earlier
+   * commits have landed. If one of them has failed, the transaction has a conflict instead.
+   */
+  async confirm(error: unknown): Promise<never> {
+    if (this.failure !== undefined || !hasDraft(this.#last.transaction)) throw error
+    await this.send('ROLLBACK', 'rollback').catch((cause: unknown) => {
+      this.failure = toError(cause)
+      if (cause instanceof DebrosError && RERUN.has(cause.code)) throw cause
+    })
+    throw error
   }
 
   async rollBack(): Promise<void> {
