@@ -3,7 +3,6 @@
  * sequence number. Each connection's last response is retained, so a retry gets that response instead of running again.
  */
 import { hash } from 'node:crypto'
-import { serialize } from 'node:v8'
 import { ownerName } from '../../api/access/index.ts'
 import {
   type BatchResponse,
@@ -14,6 +13,7 @@ import {
 } from '../../api/index.ts'
 import { DebrosError, FairSlots } from '../../base/index.ts'
 import { type CallLimits, callTimeout } from '../../cluster/index.ts'
+import { bytesOfResult, bytesOfStep } from '../../sql/index.ts'
 import type { SqlBatch } from '../../sql/portable/index.ts'
 import type { BatchBackend, BatchCaller, RunningCall } from './backend.ts'
 import { BatchConnection } from './connection.ts'
@@ -31,7 +31,9 @@ export const TRANSACTION_LIMITS = Object.freeze({
 })
 const { idleMs, ageMs, openMax, retainedMs, responseBytesMax, retainedBytesMax } = TRANSACTION_LIMITS
 /** The approximate memory that an `Entry` uses, excluding its retained response. */
-const ENTRY_BYTES = 1024
+const ENTRY_BYTES = 2048
+/** A batch up to this size is kept, since few are retried, and a digest costs more than most statements. */
+const KEPT_BATCH_BYTES = 512
 
 interface Entry {
   readonly id: string
@@ -42,7 +44,11 @@ interface Entry {
   /** The sequence number of the next request. */
   position: number
   /** The previous request, which may still be running. */
-  last?: { readonly digest: string; readonly response?: Promise<BatchResponse>; readonly bytes?: number }
+  last?: {
+    readonly digest: () => string
+    readonly response?: Promise<BatchResponse>
+    readonly bytes?: number
+  }
   isBusy: boolean
   describing?: Promise<unknown>
   timer?: { cancel(): void }
@@ -75,11 +81,11 @@ export class Coordinator {
     // `describe` in the background as a keep-alive.
     await this.#find(transaction, caller).entry.describing?.catch(() => {})
     const { entry, position } = this.#find(transaction, caller)
-    const digest = hash('sha256', encodeBatchCall(batch))
+    const digest = digestOf(batch)
     // A handle that is more than one request behind means that the client is replaying several requests. One of them
     // may be a COMMIT that was applied, but only the last response is retained, so report an unknown outcome.
     if (position < entry.position - 1) throw responseLost()
-    if (position === entry.position - 1 && entry.last?.digest === digest)
+    if (position === entry.position - 1 && entry.last?.digest() === digest())
       return await (entry.last.response ?? Promise.reject(responseLost()))
     this.#occupy(entry, position)
     entry.position++
@@ -89,7 +95,7 @@ export class Coordinator {
       .then((outcome) => ({ ...outcome, transaction: this.#handleOf(entry) }))
     entry.last = { digest, response }
     try {
-      const bytes = serialize(await response).length
+      const bytes = (await response).results.reduce((sum, result) => sum + bytesOfResult(result), 0)
       entry.last = bytes <= responseBytesMax ? { digest, response, bytes } : { digest }
       return await response
     } finally {
@@ -205,6 +211,14 @@ export class Coordinator {
     else entry.connection.abort(TIMED_OUT)
     this.#entries.delete(entry.id)
   }
+}
+
+function digestOf(batch: SqlBatch & InTransaction): () => string {
+  const [step] = batch.steps
+  if (step && batch.steps.length === 1 && !step.condition && bytesOfStep(step) <= KEPT_BATCH_BYTES)
+    return () => hash('sha256', encodeBatchCall(batch))
+  const digest = hash('sha256', encodeBatchCall(batch))
+  return () => digest
 }
 
 /** The id of the node that has the transaction. */

@@ -17,6 +17,7 @@ type FinishedBatch = SqlBatch & { readonly transaction: TransactionHandle | unde
 
 export class MarkedClients {
   readonly #components: BackendComponents
+  #last = { text: '', client: '' }
 
   constructor(components: BackendComponents) {
     this.#components = components
@@ -26,8 +27,10 @@ export class MarkedClients {
   identify(caller: BatchCaller, name: string | undefined): BatchCaller {
     const { namespace, principal, mayWrite, restricted } = caller
     if (name === undefined || !mayWrite || restricted !== undefined) return caller
-    const client = hash('sha256', JSON.stringify([namespace, ownerName(principal), name]), 'base64url')
-    return { ...caller, client: client.slice(0, CLIENT_CHARS) }
+    const text = JSON.stringify([namespace, ownerName(principal), name])
+    if (this.#last.text !== text)
+      this.#last = { text, client: hash('sha256', text, 'base64url').slice(0, CLIENT_CHARS) }
+    return { ...caller, client: this.#last.client }
   }
 
   /**

@@ -126,10 +126,16 @@ function invalid(message: string): DebrosError {
 
 /** Caches the last decoded plan: a plan is used several times in a row, and new sessions have identical plans. */
 let last: { readonly batch: EncodedPlan; readonly plan: BatchPlan } | undefined
+/** The commits that share a transaction each have their own plan, and take turns. */
+const plans = new WeakMap<Uint8Array, BatchPlan>()
 
 export function planOf(batch: EncodedPlan): BatchPlan {
-  if (last === undefined || !isSame(last.batch, batch))
-    last = { batch, plan: typeof batch === 'string' ? decodeLegacyPlan(batch) : decodePlan(batch) }
+  if (last !== undefined && isSame(last.batch, batch)) return last.plan
+  if (typeof batch === 'string') last = { batch, plan: decodeLegacyPlan(batch) }
+  else {
+    last = { batch, plan: plans.get(batch) ?? decodePlan(batch) }
+    plans.set(batch, last.plan)
+  }
   return last.plan
 }
 

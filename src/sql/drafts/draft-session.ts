@@ -6,6 +6,7 @@
 import { DebrosError, type SqlReason } from '../../base/index.ts'
 import { commitRequest, pragmasOf } from '../batches/plan.ts'
 import { Recording } from '../batches/recording.ts'
+import { bytesOfStep } from '../batches/sizes.ts'
 import { onlyReads } from '../batches/step-text.ts'
 import type { RecordedStep, RecordedTransaction } from '../batches/types.ts'
 import { DATABASE_FULL, OutOfMemory } from '../errors.ts'
@@ -27,8 +28,6 @@ import type { WarmSessions } from './warm-sessions.ts'
  * replayed.
  */
 const BUDGET_SHARE = 0.9
-/** The encoded size of a parameter that is neither a string nor a blob. */
-const NUMBER_BYTES = 8
 /** The size of a connection's own page cache. */
 const PAGE_CACHE_BYTES = 4 * 1024 * 1024
 /** The statements that leave nothing behind in a connection. */
@@ -244,7 +243,7 @@ export class DraftSession {
         `${SQL_RESULT_BYTES_MAX} bytes of results, or this node's memory for them`,
         'results-too-large',
       )
-    for (const step of this.recorded.slice(known)) this.#recordedBytes += bytesOf(step)
+    for (const step of this.recorded.slice(known)) this.#recordedBytes += bytesOfStep(step)
     if (this.recorded.length > sizes.statementsMax) throw tooLarge(`${sizes.statementsMax} statements`)
     if (this.#recordedBytes > sizes.textBytesMax) throw tooLarge(`${sizes.textBytesMax} bytes of statements`)
     return result
@@ -256,13 +255,4 @@ function warmKeyOf({ warm }: DraftComponents, { schemaKey, replay, limits }: Dra
   const { settings } = replay.state
   if (pragmasOf(replay.state).length > 0 || settings.legacy_renames === 1) return undefined
   return `${schemaKey} ${JSON.stringify([settings, limits])}`
-}
-
-export function bytesOf({ sql, positional, named }: SqlStatement): number {
-  let bytes = 0
-  for (const value of [sql, ...positional, ...Object.entries(named).flat()]) {
-    bytes +=
-      typeof value === 'string' || value instanceof Uint8Array ? Buffer.byteLength(value) : NUMBER_BYTES
-  }
-  return bytes
 }

@@ -4,7 +4,7 @@
  * their cost.
  *
  * Replicas group entries differently, so results and state must not depend on which commands shared a transaction.
- * Sharing is therefore limited to plain writes (`SqlText.isPlainWrite`), to databases where a commit has no side
+ * Sharing is therefore limited to plain writes (`SqlText.isPlainWrite`) and commits, to databases where a commit has no side
  * effects (`canShare`), and to groups in which every statement succeeds. If anything goes wrong, the database is
  * reverted and the commands run one by one, so that each fails exactly as it would on its own.
  *

@@ -1,7 +1,9 @@
 /** Decides which items of one call of `apply` can share a transaction, see `shared-transaction.ts`. */
 
-import { foreignKeysOf, hasSettings } from '../batches/plan.ts'
+import { SHARED_LEASES_LEVEL } from '../../base/index.ts'
+import { foreignKeysOf, hasSettings, planOf } from '../batches/plan.ts'
 import type { PragmaMarks } from '../batches/pragma-marks.ts'
+import { plainRoleOf } from '../batches/step-text.ts'
 import { isEstimated } from '../sqlite/execution-guard.ts'
 import type { AnalysisCache } from '../text/analysis-cache.ts'
 import type { SqlApplyItem, SqlCommand } from '../types.ts'
@@ -94,6 +96,7 @@ export class Sharing {
     if (command.device !== undefined || command.deviceSeed !== undefined) return false
     if (command.caller !== undefined || command.qualifyColumns === true || !isEstimated(command)) return false
     if (hasSettings(command) || (command.rejection ?? command.skippedParts) !== undefined) return false
+    if (isPlainCommit(command)) return true
     let before: string | undefined // the previous statement's SQL, which a bulk import repeats for every row
     return command.statements.every(({ sql }) => {
       const isPlain = sql === before || this.#analyses.get(sql).isPlainWrite
@@ -101,6 +104,16 @@ export class Sharing {
       return isPlain
     })
   }
+}
+
+/** Whether the command replays a transaction of plain statements, whose BEGIN and COMMIT can be left out. */
+function isPlainCommit({ batch, statements, featureLevel = 0 }: SqlCommand): boolean {
+  if (batch === undefined || featureLevel < SHARED_LEASES_LEVEL || planOf(batch).replay === undefined)
+    return false
+  const last = statements.length - 1
+  return statements.every(
+    (step, at) => plainRoleOf(step) === (at === 0 ? 'begin' : at === last ? 'commit' : 'data'),
+  )
 }
 
 function usesSameConnection([first]: readonly SharingItem[], { command }: SharingItem): boolean {
