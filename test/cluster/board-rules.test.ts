@@ -145,19 +145,26 @@ test('board - a member has access from accepting until being removed', async () 
 })
 
 test("board - a revoked session's token opens nothing, while the user's other sessions work", async () => {
-  const revoked = { sid: 'revoked' }
+  await expectClosed({ sid: 'revoked' })
+})
+
+test('board - a token that names no session opens nothing', async () => {
+  for (const sid of [undefined, null, '']) await expectClosed({ sid })
+})
+
+async function expectClosed(claims) {
   const everything = 'SELECT id FROM teams UNION SELECT team FROM members UNION SELECT team FROM tasks'
-  expect(await as('anna', everything, revoked)).toEqual([])
+  expect(await as('anna', everything, claims)).toEqual([])
   for (const sql of [
     "INSERT INTO teams VALUES ('new', 'New', caller())",
     "INSERT INTO members VALUES ('a', 'eve@x', NULL)",
     `INSERT ${task('late', 'a', 'anna')}`,
   ])
-    await expect(as('anna', sql, revoked), sql).rejects.toMatchObject(DENIED)
+    await expect(as('anna', sql, claims), sql).rejects.toMatchObject(DENIED)
   for (const sql of ["UPDATE tasks SET title = 'Late'", 'DELETE FROM tasks', 'DELETE FROM teams'])
-    await as('anna', sql, revoked)
+    await as('anna', sql, claims)
   expect(await as('anna', 'SELECT name, title FROM teams, tasks')).toEqual(['Team', 'Title'])
-})
+}
 
 test('board - only the owner renames or deletes a team, which takes its tasks and members along', async () => {
   await as('eve', "INSERT INTO teams VALUES ('brief', 'Brief', caller())")

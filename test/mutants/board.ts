@@ -14,13 +14,18 @@ export const BOARD: readonly Bug[] = [
       },
       {
         what: 'a token outlives its session',
-        edits: [edit('examples/board/debros.json', ', "sid"', '')],
+        edits: [edit('examples/board/migrations/0001_rules.sql', " WHERE id = claim(''sid'')", '')],
         caughtBy: [
           unit(
             TESTS,
             "board - a revoked session's token opens nothing, while the user's other sessions work",
           ),
         ],
+      },
+      {
+        what: 'a token without a session passes',
+        edits: [edit('examples/board/migrations/0001_rules.sql', "= ''console''", 'IS NULL')],
+        caughtBy: [unit(TESTS, 'board - a token that names no session opens nothing')],
       },
       {
         what: 'an unverified address receives invitations',

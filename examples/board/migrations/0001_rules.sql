@@ -40,11 +40,15 @@ INSERT INTO debros_rules (on_table, action, allow) VALUES
   ('tasks', 'delete', 'team IN (SELECT team FROM members WHERE person = caller())');
 
 -- A token outlives its session by up to 15 minutes, so the rules check that the session still exists. Updates and deletes
--- must pass the read rule too. Every token has a `sid`; only the console's "Act as" has none.
+-- must pass the read rule too. A token without `sid` is denied.
 -- Add this condition to the read and insert rules of your own tables, with parentheses around a rule that has an OR.
 UPDATE debros_rules SET allow = allow || '
-    AND (claim(''sid'') IS NULL OR EXISTS (SELECT 1 FROM auth_session WHERE id = claim(''sid'')))'
+    AND (claim(''sid'') = ''console'' OR EXISTS (SELECT 1 FROM auth_session WHERE id = claim(''sid'')))'
 WHERE action IN ('read', 'insert');
+
+-- The console's "Act as" has no session, and takes each claim from the user's column of that name.
+-- Keep this column out of auth-schema.ts, so that Better Auth cannot put its value into a token.
+ALTER TABLE auth_user ADD COLUMN sid TEXT GENERATED ALWAYS AS ('console');
 
 CREATE TRIGGER team_deleted AFTER DELETE ON teams BEGIN
   DELETE FROM tasks WHERE team = old.id;
