@@ -23,6 +23,8 @@ const signUp = async (name: string, screen = DESKTOP) =>
 const savedTitles = () => site.sql('SELECT title FROM tasks ORDER BY created')
 const hasUser = async ({ email }: Device) =>
   (await site.sql(`SELECT 1 FROM auth_user WHERE email = '${email}'`)).length > 0
+const hasSession = async ({ page }: Device) =>
+  (await page.request.get(`${site.url}/api/auth/token`)).status() !== 401
 
 async function ownerOf(titles: string[], screen = DESKTOP): Promise<Device> {
   const anna = await signUp('anna', screen)
@@ -220,6 +222,75 @@ describe('board', { tags: ['release'], timeout: 300_000 }, () => {
     await anna.screenshot('discard')
     await Promise.all([anna.page.waitForEvent('load'), anna.button('Discard').click()])
     await expectForgotten(anna)
+  })
+
+  test("a signed-out user's replica that cannot be opened is kept, with its unsent writes", async () => {
+    const anna = await ownerOf(['Logo'])
+    await anna.goOffline()
+    await anna.add('Menu')
+    await anna.page.reload()
+    await anna.hasStatus('1 pending')
+    await anna.setWorkersBroken(true)
+    await site.sql('UPDATE auth_session SET expiresAt = 1')
+    await anna.goOnline()
+    await anna.page.getByText('cannot be opened').waitFor()
+    await anna.screenshot('unopened-signed-out')
+    await anna.setWorkersBroken(false)
+    await anna.button('Try again').click()
+    await anna.page.getByText('signed out with unsaved changes').waitFor()
+    await anna.signIn()
+    await expect.poll(savedTitles).toEqual(['Logo', 'Menu'])
+  })
+
+  test.each([
+    ['Sign out', false],
+    ['Remove boards', true],
+  ])('"%s" asks about a replica that cannot be opened, and removes it', async (button, isSignedOut) => {
+    const anna = await ownerOf(['Logo'])
+    await anna.setWorkersBroken(true)
+    if (isSignedOut) await site.sql('DELETE FROM auth_session')
+    else await anna.page.reload()
+    await anna.page.getByText(/Cannot open|cannot be opened/).waitFor()
+    if (!isSignedOut) await anna.screenshot('unopened')
+    await anna.button(button).click()
+    await anna.dialog.getByText('may exist only on this device').waitFor()
+    await anna.button('Discard').click()
+    await anna.dialog.getByText('could not remove your boards').waitFor()
+    if (isSignedOut) await anna.screenshot('not-removed')
+    expect(await anna.page.evaluate('localStorage.user')).toContain(anna.email)
+    await anna.setWorkersBroken(false)
+    await Promise.all([anna.page.waitForEvent('load'), anna.button('Discard').click()])
+    await expectForgotten(anna)
+    expect(await hasSession(anna)).toBe(false)
+  })
+
+  test('signing out offline says what to do, and works once online', async () => {
+    const anna = await ownerOf(['Logo'])
+    const errors: Error[] = []
+    anna.page.on('pageerror', (error) => errors.push(error))
+    await anna.goOffline()
+    await anna.button('Sign out').click()
+    await anna.dialog.getByText('you are still signed in. Go online').waitFor()
+    await anna.screenshot('sign-out-offline')
+    expect(errors).toEqual([])
+    await anna.goOnline()
+    await anna.button('Try again').click()
+    await expectForgotten(anna)
+    expect(await hasSession(anna)).toBe(false)
+  })
+
+  test('a write that is made during a slow sign-out is kept', async () => {
+    const anna = await ownerOf(['Logo'])
+    const written = Promise.withResolvers<void>()
+    await anna.goOffline() // only the sign-out gets a response
+    await anna.page.route('**/sign-out', (route) =>
+      written.promise.then(() => route.fulfill({ json: { success: true } })),
+    )
+    await anna.button('Sign out').click()
+    await anna.add('Menu')
+    await anna.hasStatus('1 pending')
+    written.resolve()
+    await anna.page.getByText('signed out with unsaved changes').waitFor()
   })
 
   test('fast typing keeps every letter, and a failed save gives the text back', async () => {

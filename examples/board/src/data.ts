@@ -16,6 +16,7 @@ const { photo, ...synced } = getTableColumns(tasks) // photos are fetched when s
 const tables = ['teams', 'members', { name: 'tasks', omit: [photo.name] }]
 
 export const useLocal = (user: User) => useReplica(client, { tables, owner: user.id })
+export const removeLocal = (user: User) => client.removeReplica({ tables, owner: user.id })
 export const usePhoto = ({ replica }: Data, key: string) =>
   useFile(replica, { table: 'tasks', column: photo.name, key })
 

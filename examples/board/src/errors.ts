@@ -37,10 +37,11 @@ type AuthResponse<Data> = { data: Data | null; error: { status: number } | null 
 export async function confirmed<Data>(
   request: Promise<AuthResponse<Data>>,
   unconfirmed: string,
+  offline = 'You are offline. Try again when you have a connection.',
 ): Promise<Data> {
   const wasOnline = navigator.onLine
   const { data, error } = await request.catch(() => {
-    throw new UserError(wasOnline ? unconfirmed : 'You are offline. Try again when you have a connection.')
+    throw new UserError(wasOnline ? unconfirmed : offline)
   })
   if (error && error.status < 500) throw error
   if (!data) throw new UserError(unconfirmed)

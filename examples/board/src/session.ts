@@ -18,6 +18,7 @@ export const userOf = ({ id, email }: User): User => ({ id: `${namespace}:${id}`
 
 export function setUser(next: User | null): void {
   localStorage.setItem('user', JSON.stringify(next))
+  document.body.hidden = true // until the reload, a replica that was just removed would show as an error
   location.reload()
 }
 
@@ -31,7 +32,8 @@ export async function isDeleted({ id }: User): Promise<boolean> {
   }
 }
 
-function endSession(): void {
+/** Keeps the user's data, and leaves it to `SignedOut` to remove it or to ask. */
+export function endSession(): void {
   const isCurrent = localStorage.getItem('user') === JSON.stringify(user) // otherwise, a reload is under way
   if (user && isCurrent && !user.isSignedOut) setUser({ ...user, isSignedOut: true })
 }

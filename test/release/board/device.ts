@@ -15,6 +15,14 @@ const CLOSE_SOCKETS = `window.WebSocket = class extends WebSocket {
   }
 }`
 
+const BREAK_WORKERS = `const isBrokenLoad = sessionStorage.areWorkersBroken
+window.Worker = class extends Worker {
+  constructor(...args) {
+    if (isBrokenLoad && sessionStorage.areWorkersBroken) throw new Error('out of memory')
+    super(...args)
+  }
+}`
+
 export class Device {
   readonly page: Page
   readonly email: string
@@ -30,6 +38,7 @@ export class Device {
     const page = await browser.newPage(screen)
     page.setDefaultTimeout(Number(process.env.PATIENCE_MS))
     await page.addInitScript(CLOSE_SOCKETS)
+    await page.addInitScript(BREAK_WORKERS)
     await page.goto(site.url)
     await page.waitForFunction('navigator.serviceWorker.controller')
     return new Device(site, page, email)
@@ -86,6 +95,11 @@ export class Device {
 
   async goOnline(): Promise<void> {
     await this.page.context().setOffline(false)
+  }
+
+  /** Makes the replica fail to open from the next page load on, or lets it open again. */
+  async setWorkersBroken(isBroken: boolean): Promise<void> {
+    await this.page.evaluate(`sessionStorage.areWorkersBroken = '${isBroken || ''}'`)
   }
 
   async requestCode(mode: string): Promise<string> {

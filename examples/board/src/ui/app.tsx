@@ -1,10 +1,10 @@
 import type { LocalReplica } from 'debros/client'
 import { Users } from 'lucide-react'
-import { useEffect, useState } from 'react'
+import { useState } from 'react'
 import { useData, useLocal } from '../data.ts'
 import { explain } from '../errors.ts'
-import { setUser, type User } from '../session.ts'
-import { Account } from './account.tsx'
+import type { User } from '../session.ts'
+import { Account, signOut } from './account.tsx'
 import { Columns } from './columns.tsx'
 import { Members } from './members.tsx'
 import { Avatar, Logo } from './parts.tsx'
@@ -14,10 +14,7 @@ import { Invitation, NewTeam, TeamActions } from './team.tsx'
 
 export function App({ user }: { user: User }) {
   const { replica, error } = useLocal(user)
-  useEffect(() => {
-    if (error && user.isSignedOut) setUser(null)
-  }, [error, user])
-  if (replica && user.isSignedOut) return <SignedOut replica={replica} user={user} />
+  if (user.isSignedOut && (replica || error)) return <SignedOut replica={replica} user={user} error={error} />
   if (replica) return <Workspace replica={replica} user={user} />
   return (
     <main className="welcome">
@@ -25,9 +22,14 @@ export function App({ user }: { user: User }) {
         <Logo />
         <p>{error ? `Cannot open your boards. ${explain(error)}` : 'Opening your boards…'}</p>
         {error && (
-          <button type="button" onClick={() => setUser(null)}>
-            Sign in again
-          </button>
+          <div className="buttons">
+            <button type="button" onClick={() => signOut({ user })}>
+              Sign out
+            </button>
+            <button type="button" className="primary" onClick={() => location.reload()}>
+              Try again
+            </button>
+          </div>
         )}
       </div>
     </main>

@@ -1,30 +1,47 @@
-import type { LocalReplica } from 'debros/client'
 import { useEffect, useState } from 'react'
+import { explain } from '../errors.ts'
 import { isDeleted, setUser, type User } from '../session.ts'
-import { askToDiscard, forget, hasUnsaved } from './account.tsx'
+import { askToDiscard, forget, type Local, mayHaveUnsaved } from './account.tsx'
 import { Notice } from './notice.tsx'
 import { SignIn } from './sign-in.tsx'
 
-/** The session has ended. The user's data leaves the device, unless it has changes that a sign-in can still save. */
-export function SignedOut({ replica, user }: { replica: LocalReplica; user: User }) {
-  const [isKept, setKept] = useState(false)
+const UNOPENED =
+  'You were signed out, and your boards on this device cannot be opened. They may have unsaved changes. Sign in to keep them.'
+
+/** The session has ended. The user's data leaves the device, unless it may have changes that a sign-in can still save. */
+export function SignedOut({ replica, user, error }: Local & { error?: Error }) {
+  const local = { replica, user }
+  const [reason, setReason] = useState('')
   useEffect(() => {
-    if (hasUnsaved(replica)) isDeleted(user).then((isGone) => (isGone ? forget(replica) : setKept(true)))
-    else forget(replica)
+    async function settle() {
+      if (!mayHaveUnsaved({ replica, user }) || (await isDeleted(user))) await forget({ replica, user })
+      else setReason('You were signed out with unsaved changes. Sign in to keep them.')
+    }
+    if (replica) settle().catch((error) => setReason(explain(error)))
   }, [replica, user])
   async function resume(next: User) {
-    if (next.id !== user.id) await replica.remove() // a new account has the address, so the old one is deleted
+    if (next.id !== user.id) return await forget(local, next) // a new account has the address, so the old one is deleted
     sessionStorage.setItem('resumedAt', String(Date.now()))
     setUser(next)
   }
-  const discard = (
-    <button type="button" onClick={() => askToDiscard(() => forget(replica))}>
-      Discard changes
-    </button>
+  const actions = (
+    <>
+      {!replica && (
+        <button type="button" onClick={() => location.reload()}>
+          Try again
+        </button>
+      )}
+      <button type="button" onClick={() => askToDiscard(local, () => forget(local))}>
+        {replica ? 'Discard changes' : 'Remove boards'}
+      </button>
+    </>
   )
-  return isKept ? (
+  return reason || error ? (
     <SignIn onlyEmail={user.email} onSignIn={resume}>
-      <Notice actions={discard}>You were signed out with unsaved changes. Sign in to keep them.</Notice>
+      <Notice actions={actions}>
+        {error ? UNOPENED : reason}
+        {error && <small>{explain(error)}</small>}
+      </Notice>
     </SignIn>
   ) : (
     <main className="welcome" />
