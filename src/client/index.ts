@@ -147,3 +147,4 @@ export type {
   NetworkSwap,
 } from './services/network-storage.ts'
 export type { NetworkCallOptions, NetworkWriteOptions } from './services/service-call.ts'
+export { MUST_HAVE_CHANGED } from './stale-writes.ts'

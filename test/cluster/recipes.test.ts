@@ -5,7 +5,7 @@ import { text } from 'node:stream/consumers'
 import { transformSync } from 'esbuild'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { checkRules } from '../../src/auth/index.ts'
-import { newClient } from '../../src/client/index.ts'
+import { MUST_HAVE_CHANGED, newClient } from '../../src/client/index.ts'
 import { MemoryDataDir } from '../../src/cluster/index.ts'
 import { createNode } from '../../src/index.ts'
 import { programOf, samplesOf } from '../samples/pages.ts'
@@ -14,7 +14,12 @@ import { PATIENT_READS } from './timing.ts'
 
 const PAGE = 'docs/recipes.md'
 const DENIED = { sqlCode: 'denied' }
-const { code } = transformSync(programOf(PAGE).text, { loader: 'ts' })
+// A data: URL cannot import a package.
+const program = programOf(PAGE).text.replace(
+  "import { MUST_HAVE_CHANGED } from 'debros/client'",
+  () => `const MUST_HAVE_CHANGED = ${JSON.stringify(MUST_HAVE_CHANGED)}`,
+)
+const { code } = transformSync(program, { loader: 'ts' })
 const recipes = await import(`data:text/javascript;base64,${Buffer.from(code).toString('base64')}`)
 const stack = new AsyncDisposableStack()
 const clients = {}
@@ -182,7 +187,9 @@ test('recipes - a guarded write spares newer work, and merges with other changes
       await recipes.renameExpense(local, seen('same'), 'Theirs'),
       await recipes.deleteExpense(local, seen('untouched')),
     ]
-    await expect(recipes.renameExpense(local, seen('merged'), 'Late')).rejects.toThrow('stale')
+    await expect(recipes.renameExpense(local, seen('merged'), 'Late')).rejects.toMatchObject({
+      code: 'WRITE_STALE',
+    })
     expect(local.status.waiting).toBe(writes.length)
     return writes
   })
@@ -209,7 +216,7 @@ test("recipes - a removed member's delete is only listed if it is guarded", asyn
       await recipes.deleteExpense(local, { id: 'listed', title: 'Old', cents: 1 }),
     ]
   })
-  expect(outcomes).toMatchObject([{ kind: 'done', counts: [0] }, { code: 'SQL_FAILED' }])
+  expect(outcomes).toMatchObject([{ kind: 'done', counts: [0] }, { code: 'WRITE_STALE' }])
   await as('anna', "DELETE FROM teams WHERE id = 'hidden'")
 })
 

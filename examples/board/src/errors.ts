@@ -18,6 +18,7 @@ const MESSAGES: Record<string, string> = {
   REPLICA_QUEUE_FULL: 'Too many changes are waiting to be sent. Go online first.',
   REPLICA_UNANSWERED: 'Another tab does not respond, so this may or may not have been saved. Close that tab.',
   REPLICA_NOT_COMPLETE: 'Your boards are not on this device yet. Go online, and reload.',
+  WRITE_STALE: 'Not saved: somebody has just changed or deleted this. Have a look first.',
   WRITE_NOT_RETRYABLE: 'That change cannot be retried. Make it again.',
 }
 

@@ -2,7 +2,7 @@
  * A write may reach the cluster days after it was made. So its WHERE names the values that the user saw: if a teammate
  * has changed them, it changes no row, and the cluster rejects it. See node_modules/debros/docs/recipes.md.
  */
-import type { LocalReplica, NetworkClient, RefusedWrite } from 'debros/client'
+import { type LocalReplica, MUST_HAVE_CHANGED, type NetworkClient, type RefusedWrite } from 'debros/client'
 import { drizzle } from 'debros/drizzle'
 import { and, eq, inArray, sql } from 'drizzle-orm'
 import type { BatchItem } from 'drizzle-orm/batch'
@@ -15,9 +15,6 @@ export type Intent = { what: string; team?: string; seen?: Partial<Task>; madeAt
 
 type Query = BatchItem<'sqlite'>
 
-/** Fails a write whose guard already finds no row on this device. It must not be queued, or it could still apply later. */
-const MUST_HAVE_CHANGED = sql`SELECT json_extract(0, iif(changes(), '$', 'stale'))`
-
 export function intentOf({ statements: [first] }: RefusedWrite): Intent {
   return first?.sql === 'SELECT ?' ? JSON.parse(String(first.positional[0])) : { what: 'Earlier changes' }
 }
@@ -28,17 +25,13 @@ export function writesOf(replica: LocalReplica, client: NetworkClient, { id: per
   const join = (team: string) => db.update(members).set({ person }).where(member(team, email))
 
   async function write(intent: Intent, first: Query, ...rest: Query[]): Promise<void> {
-    try {
-      await db.batch([
-        db.run(sql`SELECT ${JSON.stringify({ ...intent, madeAt: Date.now() })}`),
-        first,
-        db.run(MUST_HAVE_CHANGED),
-        ...rest,
-      ])
-    } catch (error) {
-      if (!String(error).includes('stale')) throw error
-      throw new UserError('Not saved: somebody has just changed or deleted this. Have a look first.')
-    }
+    await db.batch([
+      db.run(sql`SELECT ${JSON.stringify({ ...intent, madeAt: Date.now() })}`),
+      first,
+      // If the guard already finds no row on this device, the write must not be queued, or it could still apply later.
+      db.run(sql.raw(MUST_HAVE_CHANGED)),
+      ...rest,
+    ])
   }
 
   return {

@@ -20,6 +20,7 @@ import { type ArgsOf, DebrosError, type ResultOf, sqlCodesFor, timerMs } from '.
 import type { SqlParameter, SqlStatement, SqlValue } from '../../sql/index.ts'
 import { checkParameters } from '../../sql/portable/index.ts'
 import { rowFileOf } from '../row-file.ts'
+import { isStale, staleWrite } from '../stale-writes.ts'
 import type { Channel } from './channel.ts'
 import { type ChannelCallOptions, ChannelCalls, plainError } from './channel-calls.ts'
 import { clusterHandlers } from './cluster-relay.ts'
@@ -77,7 +78,8 @@ export interface LocalReplica extends AsyncDisposable {
   live<Row = RowValues>(statement: StatementInput, parameters?: StatementParameters): LocalLive<Row>
   /**
    * Applies statements as one transaction, which is visible locally right away and sent when possible. Resolves once
-   * stored. Rejects with `SQL_FAILED`, `REPLICA_QUEUE_FULL` or `REPLICA_STORAGE_FULL`, having changed nothing.
+   * stored. Rejects with `SQL_FAILED`, `WRITE_STALE`, `REPLICA_QUEUE_FULL` or `REPLICA_STORAGE_FULL`, having changed
+   * nothing.
    */
   write(
     statements: StatementInput | readonly StatementInput[],
@@ -278,12 +280,13 @@ export class ChannelReplica implements LocalReplica {
   async #write(write: Omit<NewWrite, 'id'>): Promise<LocalWrite> {
     const id = crypto.randomUUID()
     this.#lifetime.signal.throwIfAborted()
-    const { results, timeMs } = await this.ask('write', { id, ...write }).catch((error: unknown) =>
-      error === this.#lifetime.signal.reason ? undecided(error) : Promise.reject(error),
-    )
+    const { results, timeMs } = await this.ask('write', { id, ...write }).catch((error: unknown) => {
+      if (error === this.#lifetime.signal.reason) undecided(error)
+      throw isStale(error) ? staleWrite(error) : error
+    })
     const ask = (): Promise<WriteOutcome> => {
       if (timeMs === undefined) return Promise.resolve({ kind: 'done' })
-      const outcome = this.ask('outcome', { id, timeMs }).then(withSqlCode, undecided)
+      const outcome = this.ask('outcome', { id, timeMs }).then(withCodes, undecided)
       outcome.catch(() => {}) // avoids an unhandled rejection on close if the app never awaits it
       return outcome
     }
@@ -315,7 +318,7 @@ export class ChannelReplica implements LocalReplica {
   async refused(): Promise<readonly RefusedWrite[]> {
     const rejected = await this.ask('rejected', undefined)
     return rejected.map(({ id, statements, timeMs, outcome }) => {
-      return { id, statements, timeMs, outcome: withSqlCode(outcome as RefusedWrite['outcome']) } // a listed write is never `done`
+      return { id, statements, timeMs, outcome: withCodes(outcome as RefusedWrite['outcome']) } // a listed write is never `done`
     })
   }
 
@@ -468,8 +471,12 @@ function undecided(cause: unknown): never {
   throw new DebrosError(code, message, { retryable, outcome: 'unknown', cause })
 }
 
-/** Adds the SQL error codes to a rejection that was recorded without them. */
-function withSqlCode<Outcome extends WriteOutcome>(outcome: Outcome): Outcome {
+/** Adds the codes that a rejection was recorded without: `WRITE_STALE`, and the SQL error codes. */
+function withCodes<Outcome extends WriteOutcome>(outcome: Outcome): Outcome {
+  if (isStale(outcome)) {
+    const { code, message } = staleWrite(outcome)
+    return { ...outcome, code, message }
+  }
   if (outcome.kind !== 'refused' || outcome.sqlCode !== undefined) return outcome
   return { ...outcome, ...sqlCodesFor(outcome.code, outcome.message) }
 }
