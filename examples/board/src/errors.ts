@@ -18,6 +18,7 @@ const MESSAGES: Record<string, string> = {
   REPLICA_QUEUE_FULL: 'Too many changes are waiting to be sent. Go online first.',
   REPLICA_UNANSWERED: 'Another tab does not respond, so this may or may not have been saved. Close that tab.',
   REPLICA_NOT_COMPLETE: 'Your boards are not on this device yet. Go online, and reload.',
+  WRITE_STALE: 'Not saved: somebody has just changed or deleted this. Have a look first.',
   WRITE_NOT_RETRYABLE: 'That change cannot be retried. Make it again.',
 }
 
@@ -37,10 +38,11 @@ type AuthResponse<Data> = { data: Data | null; error: { status: number } | null 
 export async function confirmed<Data>(
   request: Promise<AuthResponse<Data>>,
   unconfirmed: string,
+  offline = 'You are offline. Try again when you have a connection.',
 ): Promise<Data> {
   const wasOnline = navigator.onLine
   const { data, error } = await request.catch(() => {
-    throw new UserError(wasOnline ? unconfirmed : 'You are offline. Try again when you have a connection.')
+    throw new UserError(wasOnline ? unconfirmed : offline)
   })
   if (error && error.status < 500) throw error
   if (!data) throw new UserError(unconfirmed)
