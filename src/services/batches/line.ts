@@ -5,7 +5,7 @@
  */
 import { type CallLimits, DebrosError, type Holder, toError, withinLimits } from '../../base/index.ts'
 import { freshRequestId, type WriteLease } from '../../cluster/index.ts'
-import type { SqlResult, Tip } from '../../sql/index.ts'
+import { notRunning, type SqlResult, type Tip } from '../../sql/index.ts'
 import type { SessionState } from '../../sql/portable/index.ts'
 import type { OrderedCommit } from '../sql/database-service.ts'
 import type { BackendComponents } from './node-backend.ts'
@@ -177,7 +177,7 @@ export class Line {
       const [next] = this.#waiting
       if (next !== undefined) {
         const { tips } = this.#components.sql
-        if (tips === undefined) throw new DebrosError('SQL_NOT_RUNNING', 'the SQL engine has stopped')
+        if (tips === undefined) throw notRunning()
         this.#tip = tips.of(this.#namespace, this.#holder)
         this.#tip.restart(next.state)
         this.#start(next, this.#tip, held)

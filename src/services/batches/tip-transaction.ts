@@ -7,7 +7,7 @@
  * transaction that ends in another way waits, and fails if they were wrong.
  */
 import { isDeepStrictEqual } from 'node:util'
-import { waitWithin } from '../../base/index.ts'
+import { timerMs, waitWithin } from '../../base/index.ts'
 import {
   commitRequest,
   type Draft,
@@ -67,7 +67,7 @@ export class TipTransaction implements LineTransaction, Draft, Lease {
       // The draft pins the version that this transaction has seen, before others change it.
       const release = (): void => this.release()
       this.#leave().then(release, release)
-    }, components.writeLeases.turnMs).unref()
+    }, timerMs(components.writeLeases.turnMs)).unref()
   }
 
   get isHeld(): boolean {

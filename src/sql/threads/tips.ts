@@ -3,10 +3,11 @@ import type { Holder } from '../../base/index.ts'
 import { callerMemory, Usage } from '../../base/system/index.ts'
 import { batchOutcomeOf, localPlans } from '../batches/outcome.ts'
 import { batchRequest } from '../batches/plan.ts'
-import { Tip } from '../drafts/tip.ts'
+import { Tip, type TipPool } from '../drafts/tip.ts'
 import { SchemaKeys } from '../drafts/warm-sessions.ts'
 import { readSqlEntryWrite } from '../engine/entry-codec.ts'
 import type { Publication } from '../engine/publication.ts'
+import { stepsOfTexts } from '../limits.ts'
 import { FileView } from '../pages/file-view.ts'
 import { PageFile, type SharedPageFile } from '../pages/page-disk.ts'
 import { type BatchStep, NEW_SESSION, type StepResult } from '../portable/index.ts'
@@ -17,7 +18,7 @@ import { AnalysisCache } from '../text/analysis-cache.ts'
 import { Recent } from '../text/recent.ts'
 import type { SqlApplyItem, SqlEntryItem } from '../types.ts'
 import { Backoffs } from './backoffs.ts'
-import { Budget, leaveToPool } from './budgeted-reader.ts'
+import { Budget, leaveToPool, READ_BUDGET } from './budgeted-reader.ts'
 import type { InlineReads } from './inline-reads.ts'
 import type { ReaderPool } from './reader-pool.ts'
 
@@ -35,7 +36,7 @@ interface TipsInit {
   readonly settings: () => { readonly featureLevel: number; readonly foreignKeys: boolean }
 }
 
-export class Tips {
+export class Tips implements TipPool {
   readonly #init: TipsInit
   readonly #keys: SchemaKeys
   /** How many calls are applying entries, of which the tips learn afterwards. */
@@ -54,14 +55,12 @@ export class Tips {
     init.readers.attach(this)
   }
 
-  /** Whether a tip is worth trying for the namespace's database as it is now. */
   suits(namespace: string): boolean {
     const key = this.#keys.of(namespace)
     if (key === undefined || this.#unfit.get(key)) return false
     return this.#open.has(namespace) || this.#open.size < TIPS_MAX
   }
 
-  /** The namespace's tip, which has one user at a time. After a reset, the next call opens another. */
   of(namespace: string, holder: Holder): Tip {
     const known = this.#open.get(namespace)
     if (known !== undefined) return known.tip
@@ -71,12 +70,15 @@ export class Tips {
     const pages = new Budget(pageFile && new PageFile(pageFile))
     const { pages: whole } = readers.published.whole()
     if (whole !== undefined) pages.apply(whole)
-    const tip: Tip = new Tip(namespace, {
+    const keyOf = ({ sql }: BatchStep): string => `${namespace}\0${sql}`
+    const tip: Tip = new Tip({
       sessions: new SessionFactory(binary, foreignKeys, { featureLevel, onConnect: leaveToPool }),
       analyses: Object.assign(new AnalysisCache(), { featureLevel }),
       memory: new Usage(callerMemory, () => ({ use: 'transactions', holder })),
       budget: pages,
-      backoffs: this.#backoffs,
+      allows: (step) => stepsOfTexts([step]) <= READ_BUDGET.textSteps && this.#backoffs.allows(keyOf(step)),
+      note: (step, wasEnough) => this.#backoffs.note(keyOf(step), wasEnough),
+      onCold: () => this.#backoffs.noteCold(namespace),
       pin: () => (this.#open.get(namespace) === open ? this.#pin(namespace, open) : undefined),
       unpin: () => {
         open.version = undefined
@@ -103,6 +105,7 @@ export class Tips {
   #pin(namespace: string, open: { readonly pages: Budget; version?: number | undefined }) {
     const { published } = this.#init.readers
     const [schemaKey, file] = [this.#keys.of(namespace), published.file(namespace)]
+    if (!this.#backoffs.allowsNamespace(namespace)) return undefined
     // Parsing a schema cannot be interrupted. The inline reader has the guard against one that takes long.
     if (!schemaKey || !file || this.#read(namespace, READ_SCHEMA) === undefined) return undefined
     const view = new FileView(open.pages)

@@ -1,6 +1,7 @@
 /** The interface of the SQL state machine. `sql-machine.ts` implements it on top of `engine/engine.ts`. */
 import type { Holder } from '../../base/index.ts'
 import type { RequestOutcome } from '../../raft/dedup/index.ts'
+import type { TipPool } from '../drafts/tip.ts'
 import type { Draft, DraftInit, DryRunner } from '../drafts/types.ts'
 import type { SqlOperations } from '../engine/operations.ts'
 import type { ScrubStep } from '../pages/scrub.ts'
@@ -18,7 +19,6 @@ import type {
   SqlStats,
   SqlStreamOptions,
 } from '../types.ts'
-import type { Tips } from './tips.ts'
 
 /** A slow read that is still running. */
 export interface RunningRead {
@@ -134,7 +134,7 @@ export interface SqlMachine extends Promised<SqlOperations> {
    */
   draft(namespace: string, init: DraftInit): Promise<Draft & DryRunner>
   /** Undefined unless the machine runs, with `readsInline`. */
-  readonly tips?: Pick<Tips, 'suits' | 'of' | 'close'> | undefined
+  readonly tips?: TipPool | undefined
   /** The size of a database without its free pages, after the last completed call. */
   usedBytes(namespace: string): number
   /** Whether the setting is on for the next write to the database. */

@@ -27,7 +27,7 @@ test('a commit with an unknown outcome - is never run again', async () => {
   const batches = service('COMMIT', LOST)
   const error = { code: 'COMMIT_UNKNOWN', outcome: 'unknown', retryable: false }
   await expect(runInteractive(batches, (tx) => tx.query('a'))).rejects.toMatchObject(error)
-  expect(batches.sent).toEqual(['BEGIN', 'a', 'COMMIT'])
+  expect(batches.sent).toEqual(['BEGIN IMMEDIATE', 'a', 'COMMIT'])
 })
 
 test.each([
@@ -38,7 +38,7 @@ test.each([
   await runInteractive(batches, async (tx) => {
     for (const sql of ['a', 'b', 'c']) await tx.query(sql).catch(() => {})
   })
-  expect(batches.sent).toEqual(['BEGIN', 'a', 'b', 'BEGIN', 'a', 'b', 'c', 'COMMIT'])
+  expect(batches.sent).toEqual(['BEGIN IMMEDIATE', 'a', 'b', 'BEGIN IMMEDIATE', 'a', 'b', 'c', 'COMMIT'])
 })
 
 test('conflicts - end after attemptsMax', async () => {

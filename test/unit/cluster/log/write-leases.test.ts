@@ -31,6 +31,10 @@ function cluster() {
     }
     const consensus = {
       commitIndex: 1,
+      config: { members: [{ id: 'a' }, { id: 'b' }] },
+      get leaderId() {
+        return state.leader
+      },
       get isLeader() {
         return state.leader === selfId
       },
@@ -149,13 +153,16 @@ test('write leases - a short transaction makes one call besides its commit, whic
   expect(state.calls).toEqual(['lease/acquire', 'write'])
 })
 
-test.each(['idle', 'cut off'])('write leases - a holder that is %s loses the lease', async (why) => {
+test.for([
+  ['idle', TIMING.leaseMs.contended],
+  ['cut off', TIMING.leaseMs.idle],
+])('write leases - a holder that is %s loses the lease after %i ms', async ([why, ms]) => {
   const { leader, follower, state, events } = cluster()
   const lease = await follower.begin('t')
   state.isCut = why === 'cut off'
   if (state.isCut) void lease.during(forever)
   void leader.write('w')
-  await pass(TIMING.leaseMs.idle - 1)
+  await pass(ms - 1)
   expect(events).toEqual(['+t'])
   await pass(1)
   expect(events).toEqual(['+t', 'w'])
