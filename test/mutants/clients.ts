@@ -189,7 +189,9 @@ export const CLIENTS: readonly Bug[] = [
       },
       {
         what: 'the callback of a transaction runs again after a commit with an unknown outcome',
-        edits: [edit('src/api/transaction.ts', 'rejectionOf(cause, isCommit)', 'rejectionOf(cause, false)')],
+        edits: [
+          edit('src/api/transaction.ts', "rejectionOf(cause, end === 'commit')", 'rejectionOf(cause, false)'),
+        ],
         caughtBy: [unit('unit/api/transaction', 'a commit with an unknown outcome - is never run again')],
       },
       {

@@ -40,9 +40,7 @@ export const WITHDRAWALS: readonly Bug[] = [
       },
       {
         what: 'a write is only checked before it is queued',
-        edits: [
-          edit(PROPOSER, 'consensus.propose(data, turn, check)', 'consensus.propose(data, turn, () => {})'),
-        ],
+        edits: [edit(PROPOSER, 'log.propose(data, turn, check)', 'log.propose(data, turn, () => {})')],
         caughtBy: [leader('a key that is revoked while its write is queued appends nothing')],
       },
       {

@@ -16,6 +16,8 @@ const HANDOVER_MS = 25
 const IDLE_MS = 100
 /** How long an unused line keeps its instance of SQLite. */
 const CLOSE_MS = 10_000
+/** How long a finished transaction waits for others to travel with. */
+const GATHER_MS = 10
 const WAITING_MAX = 2_048
 /** For the work that all waiters share. Each also has a limit of its own. */
 const LIMITS = { timeoutMs: 30_000 }
@@ -52,6 +54,8 @@ export class Line {
   #finished: Finished[] = []
   /** Settles when no commit is queued or in flight. Only one group is, which keeps the order across retries. */
   #sending: Promise<void> | undefined
+  #endGathering: (() => void) | undefined
+  #isAwaited = false
   #timer: NodeJS.Timeout | undefined
 
   constructor(
@@ -104,8 +108,9 @@ export class Line {
     const requestId = freshRequestId()
     turn.tip.keep(requestId)
     this.#finished.push({ ...commit, requestId, lineage: turn.tip.lineage, resolve, reject })
+    this.#current = undefined
     this.#sending ??= this.#send(turn.lease)
-    this.end(turn)
+    this.#advance()
     return promise
   }
 
@@ -116,6 +121,7 @@ export class Line {
 
   /** Resolves once the commits so far have settled, and this node has applied them. */
   async drain(): Promise<void> {
+    this.hurry()
     await this.#sending
     this.#willCatchUp = false
     await this.#catchUp(LIMITS)
@@ -125,10 +131,33 @@ export class Line {
     return this.#components.database.readIndex(this.#namespace, limits)
   }
 
+  /** A round of Raft costs as much as several transactions, so half of the callers use the tip while the others share one. */
+  async #gather(): Promise<void> {
+    if (!this.#isDue()) {
+      const { promise, resolve } = Promise.withResolvers<void>()
+      const timer = setTimeout(resolve, GATHER_MS)
+      this.#endGathering = resolve
+      await promise
+      clearTimeout(timer)
+      this.#endGathering = undefined
+    }
+    this.#isAwaited = false
+  }
+
+  #isDue(): boolean {
+    const behind = this.#waiting.size + Number(this.#current !== undefined)
+    return this.#isAwaited || this.#finished.length > behind
+  }
+
+  /** Sends the finished commits without waiting for more, because the current turn needs them. */
+  hurry(): void {
+    this.#isAwaited = this.#finished.length > 0
+    this.#endGathering?.()
+  }
+
   async #send(lease: WriteLease): Promise<void> {
     do {
-      // The next transaction's first statement goes first, because all others wait for it.
-      await new Promise(setImmediate)
+      await this.#gather()
       const group = this.#finished
       this.#finished = []
       const outcomes = await lease.during(() => this.#components.database.commitInOrder(group, lease.id))
@@ -144,6 +173,7 @@ export class Line {
   }
 
   #advance(): void {
+    if (this.#isDue()) this.#endGathering?.()
     if (this.#current !== undefined || this.#isPreparing) return
     const [next] = this.#waiting
     const lease = this.#lease
@@ -169,6 +199,7 @@ export class Line {
     this.#isPreparing = true
     this.#willCatchUp = true
     try {
+      this.hurry()
       await this.#sending
       if (!keepsLease) this.#release()
       this.#lease ??= await this.#acquire()

@@ -137,6 +137,7 @@ export class TipTransaction implements LineTransaction, Draft, Lease {
   /** Whether the commits that this transaction has built on have taken effect. */
   async #isFounded(): Promise<boolean> {
     const known = this.#lineage.holds(this.#place)
+    if (known === undefined) this.#init.line.hurry()
     return known ?? (await waitWithin(WAIT, this.#lineage.untilKnown(this.#place)).catch(() => false))
   }
 
