@@ -79,8 +79,11 @@ export class Coordinator {
     if (!hasDraft(batch.transaction)) return await this.#runFirst(batch, caller, limits)
     // Wait for any in-flight `describe` instead of rejecting this request as concurrent. Interactive tools send
     // `describe` in the background as a keep-alive.
-    await this.#find(transaction, caller).entry.describing?.catch(() => {})
     const { entry, position } = this.#find(transaction, caller)
+    if (entry.describing !== undefined) {
+      await entry.describing.catch(() => {})
+      this.#find(transaction, caller) // it may have expired meanwhile
+    }
     const digest = digestOf(batch)
     // A handle that is more than one request behind means that the client is replaying several requests. One of them
     // may be a COMMIT that was applied, but only the last response is retained, so report an unknown outcome.
@@ -92,7 +95,7 @@ export class Coordinator {
     // Do not pass the caller's abort signal, because a retry may be waiting for the same response.
     const response = entry.connection
       .run(batch, this.#callOf(caller, { timeoutMs: limits.timeoutMs }))
-      .then((outcome) => ({ ...outcome, transaction: this.#handleOf(entry) }))
+      .then(({ results, state }) => ({ results, state, transaction: this.#handleOf(entry) }))
     entry.last = { digest, response }
     try {
       const bytes = (await response).results.reduce((sum, result) => sum + bytesOfResult(result), 0)
@@ -153,7 +156,7 @@ export class Coordinator {
       if (leftMs <= 0) throw callTimeout(timeoutMs, 'not-applied')
       return { timeoutMs: leftMs, signal }
     }
-    return { ...caller, left }
+    return Object.assign({}, caller, { left })
   }
 
   #handleOf({ id, position, connection }: Entry): TransactionHandle | undefined {

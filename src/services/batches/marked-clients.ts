@@ -30,7 +30,8 @@ export class MarkedClients {
     const text = JSON.stringify([namespace, ownerName(principal), name])
     if (this.#last.text !== text)
       this.#last = { text, client: hash('sha256', text, 'base64url').slice(0, CLIENT_CHARS) }
-    return { ...caller, client: this.#last.client }
+    // A literal that begins with a spread and adds properties takes V8's slow path.
+    return Object.assign({}, caller, { client: this.#last.client })
   }
 
   /**
@@ -75,7 +76,7 @@ export class MarkedClients {
 /** Lets the caller's marks apply to a batch. */
 export function followingMarks(state: SessionState, { client }: BatchCaller): SessionState {
   if (client === undefined) return state
-  return { ...state, settings: { ...state.settings, keeps_children: 0, legacy_renames: 0 } }
+  return { ...state, settings: Object.assign({}, state.settings, { keeps_children: 0, legacy_renames: 0 }) }
 }
 
 /** Callers neither see nor choose the settings of marks. `owns_keys` is theirs alone, and never reaches the engine. */

@@ -78,6 +78,7 @@ export {
   missing as readFileSync,
   missing as readSync,
   missing as runInNewContext,
+  missing as hash,
   missing as setFlagsFromString,
   missing as statfsSync,
   missing as unlinkSync,
