@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { NEWEST_LEVEL } from '../../src/base/index.ts'
 import type { RequestOutcome } from '../../src/raft/dedup/index.ts'
 import type { SqlEngineInit } from '../../src/sql/engine/engine.ts'
 import {
@@ -12,9 +13,11 @@ import {
   SqlEntryDecoder,
   type SqlResult,
 } from '../../src/sql/index.ts'
+import { NEW_SESSION } from '../../src/sql/portable/index.ts'
 import { runs } from '../runs.ts'
 import { decodedItem } from '../sim/cluster/decoded-item.ts'
 import { stockFile } from '../stock-sqlite.ts'
+import { localDraft } from '../unit/sql/drafts/local-draft.ts'
 import { binary, digestOf, restoreInto, snapshotOf, stmt, tag } from '../unit/sql/support.ts'
 
 const SCHEMA = [
@@ -247,5 +250,43 @@ describe('sql commands that share a transaction', () => {
       ),
       { numRuns: runs(30) },
     )
+  })
+
+  it('may be the commits of transactions, also of those that conflict', async () => {
+    const read = fc.constantFrom(
+      stmt('SELECT * FROM t'),
+      stmt('SELECT changes(), random(), count(*) FROM log'),
+    )
+    const transaction = fc.record({
+      statements: fc.array(fc.oneof(statement, statement, read), { minLength: 1, maxLength: 4 }),
+      isLate: fc.constantFrom(false, false, false, false, true),
+    })
+    const all = fc.array(transaction, { minLength: 2, maxLength: 20, size: 'max' })
+    const property = fc.asyncProperty(all, fc.integer({ min: 2, max: 12 }), async (transactions, size) => {
+      const init = { foreignKeys: false }
+      const items = itemsOf([], PLACES.plain)
+      const alone = applied(cut(items, [1]), init)
+      const state = { ...NEW_SESSION, settings: { foreign_keys: 0 } }
+      const late = []
+      for (const [seed, { statements, isLate }] of transactions.entries()) {
+        const draft = localDraft(alone.engine, 'n', { state, limits: {} }, { now: () => seed, seed })
+        const { commit } = await draft.run([stmt('BEGIN'), ...statements, stmt('COMMIT')])
+        if (commit !== undefined) late.unshift(commit)
+        for (const entry of isLate ? [] : late.splice(0)) {
+          const fields = { namespace: 'n', transaction: false, timeMs: 0, seed, featureLevel: NEWEST_LEVEL }
+          const item = {
+            index: items.length + 1,
+            wantResults: true,
+            command: { ...fields, ...entry, mode: 'request' },
+          }
+          items.push(item)
+          alone.outcomes.push(...alone.engine.apply([item]).map(withoutTime))
+        }
+      }
+      const batched = applied(cut(items, [size]), init)
+      expect(batched.outcomes).toEqual(alone.outcomes)
+      expect(snapshotOf(batched.engine).equals(snapshotOf(alone.engine))).toBe(true)
+    })
+    await fc.assert(property, { numRuns: runs(20) })
   })
 })

@@ -8,7 +8,7 @@ import { freshRequestId, type WriteLease } from '../../cluster/index.ts'
 import { notRunning, type SqlResult, type Tip } from '../../sql/index.ts'
 import type { SessionState } from '../../sql/portable/index.ts'
 import type { OrderedCommit } from '../sql/database-service.ts'
-import type { BackendComponents } from './node-backend.ts'
+import type { BackendComponents } from './components.ts'
 
 /** How long turns still begin after somebody else has asked for the lease. */
 const HANDOVER_MS = 25

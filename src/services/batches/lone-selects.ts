@@ -8,9 +8,9 @@ import { limitsOf } from '../../cluster/index.ts'
 import { type BatchRequest, batchOutcomeOf, batchRequest, isLoneSelect, localPlans } from '../../sql/index.ts'
 import type { BatchStep, SessionState } from '../../sql/portable/index.ts'
 import type { BatchCaller } from './backend.ts'
+import type { BackendComponents } from './components.ts'
 import { BEGIN_ERRORS, stepErrorOf } from './connection.ts'
 import { withoutMarks } from './marked-clients.ts'
-import type { BackendComponents } from './node-backend.ts'
 
 type RunArguments = Parameters<GuardedBatches['run']>
 

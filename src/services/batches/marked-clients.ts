@@ -8,7 +8,7 @@ import { freshRequestId, limitsOf, namedRequestId } from '../../cluster/index.ts
 import { markRequest, onlyReads, setsPragma } from '../../sql/index.ts'
 import type { SessionState, SqlBatch } from '../../sql/portable/index.ts'
 import type { BatchCaller } from './backend.ts'
-import type { BackendComponents } from './node-backend.ts'
+import type { BackendComponents } from './components.ts'
 
 const CLIENT_CHARS = 16
 

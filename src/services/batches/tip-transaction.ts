@@ -24,9 +24,9 @@ import {
 } from '../../sql/index.ts'
 import { type BatchStep, isMet, type StepResult } from '../../sql/portable/index.ts'
 import type { Lease, LineTransaction, RunningCall } from './backend.ts'
+import type { BackendComponents } from './components.ts'
 import { stepErrorOf } from './connection.ts'
 import type { Line, Turn } from './line.ts'
-import type { BackendComponents } from './node-backend.ts'
 
 /** How long a result waits for earlier commits. Less than a request may take, whose failure would hide the conflict. */
 const WAIT = { timeoutMs: 5_000 }

@@ -231,17 +231,40 @@ test('write leases - half of what the load shedder always admits may wait', asyn
   expect(events).toHaveLength(1 + 512)
 })
 
-test('write leases - after a leader change, the holder has lost the lease, and the waiting go on', async () => {
-  const { leader, follower, state, events, apply } = cluster()
-  const lease = await leader.begin('t1')
+test.for([
+  ['keeps the lease', false, ['+t1', 't1', 'w', '+t2']],
+  ['that does not respond has lost it', true, ['+t1', 'w', '+t2']],
+])(
+  'write leases - after a leader change, a holder %s, and the waiting go on',
+  async ([, isCut, expected]) => {
+    const { leader, follower, state, events, apply } = cluster()
+    follower.roleChanged()
+    const lease = await leader.begin('t1')
+    void lease.during(forever)
+    void follower.write('w')
+    void follower.begin('t2')
+    await pass()
+    Object.assign(state, { leader: 'b', isCut })
+    for (const member of [follower, leader]) member.roleChanged()
+    await pass(2 * TIMING.leaseMs.idle)
+    expect(lease.isHeld).toBe(!isCut)
+    if (!isCut) void leader.write('t1')
+    await pass()
+    for (const name of isCut ? ['w'] : ['t1', 'w']) await apply(name)
+    expect(events).toEqual(expected)
+  },
+)
+
+test('write leases - a holder that watches its lease hears of the first waiter, and keeps it until it hands over', async () => {
+  const { leader, follower, events } = cluster()
+  const lease = await follower.begin('t')
   void lease.during(forever)
+  void lease.untilWanted().then(() => events.push('wanted'))
+  await pass(2 * TIMING.leaseMs.contended)
   void leader.write('w')
-  void leader.begin('t2')
+  await pass(TIMING.leaseMs.idle)
+  expect(events).toEqual(['+t', 'wanted'])
+  lease.release()
   await pass()
-  state.leader = 'b'
-  for (const member of [leader, follower]) member.roleChanged()
-  await pass(TIMING.leaseMs.renewal)
-  expect(lease.isHeld).toBe(false)
-  await apply('w')
-  expect(events).toEqual(['+t1', 'w', '+t2'])
+  expect(events).toEqual(['+t', 'wanted', 'w'])
 })

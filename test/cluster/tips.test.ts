@@ -1,0 +1,288 @@
+/** Transactions that start before the earlier ones have committed. The tests hold and fail those commits. */
+import { DatabaseSync } from 'node:sqlite'
+import { setTimeout as sleep } from 'node:timers/promises'
+import fc from 'fast-check'
+import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest'
+import { DebrosError, TIMING } from '../../src/base/index.ts'
+import { LeaseQueues } from '../../src/cluster/log/lease-queues.ts'
+import { SqlService } from '../../src/services/sql/database-service.ts'
+import { NEW_SESSION } from '../../src/sql/portable/index.ts'
+import { DraftPool } from '../../src/sql/threads/draft-pool.ts'
+import { startCluster, type TestCluster } from '../../src/testing/index.ts'
+import { runs } from '../runs.ts'
+import { LONG_LEASES } from './timing.ts'
+
+const BEGIN = 'BEGIN IMMEDIATE'
+const STOCK = [
+  'DROP TABLE IF EXISTS stock',
+  'CREATE TABLE stock (id INTEGER PRIMARY KEY, n)',
+  'INSERT INTO stock VALUES (1, 1), (2, 5)',
+]
+const SELL = 'UPDATE stock SET n = n - 1 WHERE id = 1 AND n > 0'
+const LEFT = 'SELECT n FROM stock WHERE id = 1'
+
+let cluster: TestCluster
+beforeAll(async () => {
+  cluster = await startCluster({ timing: LONG_LEASES })
+})
+afterAll(() => cluster?.close())
+afterEach(() => void vi.restoreAllMocks())
+
+async function database(of = cluster) {
+  const options = { namespace: 'shop', timeoutMs: 120_000 }
+  const { node: leader } = of.nodes[await of.leader()]
+  const { node } = of.nodes.find((one) => one.node !== leader)
+  await node.database.transaction(STOCK, options)
+  const rows = async (sql) => (await node.database.query(sql, [], options)).values
+  await rows('SELECT 1')
+  /** Returns a function that sends statements, and gives the last one's rows, count, or error. */
+  const connect = (at = node) => {
+    let last = { state: { ...NEW_SESSION, settings: { foreign_keys: 1 } }, transaction: undefined }
+    const send = async (...texts: string[]) => {
+      const steps = texts.map((sql) => ({ sql, positional: [], named: {} }))
+      const { results, ...rest } = await at.batches.run({ ...last, steps }, options)
+      last = rest
+      const result = results.at(-1)
+      return result.code ?? (result.columns.length > 0 ? result.values.flat() : result.rowsAffected)
+    }
+    return send
+  }
+  return { node, leader, options, rows, connect }
+}
+
+/** Holds the next group of commits until the test lets it land or fail. */
+function holdCommits() {
+  const { commitInOrder } = SqlService.prototype
+  const [sent, decided] = [Promise.withResolvers(), Promise.withResolvers()]
+  vi.spyOn(SqlService.prototype, 'commitInOrder').mockImplementationOnce(async function (commits, leaseId) {
+    sent.resolve()
+    if (await decided.promise) return await commitInOrder.call(this, commits, leaseId)
+    return commits.map(() => ({ status: 'rejected', reason: new DebrosError('RAFT_NO_LEADER', 'held') }))
+  })
+  return { sent: sent.promise, land: () => decided.resolve(true), fail: () => decided.resolve(false) }
+}
+
+/** Sells the last item, in a transaction whose commit stays in flight. */
+async function sellInFlight(connect) {
+  const held = holdCommits()
+  const seller = connect()
+  await seller(BEGIN, SELL)
+  const committed = seller('COMMIT')
+  await held.sent
+  return { ...held, committed }
+}
+
+const isPending = async (promise) => (await Promise.race([promise, sleep(150, isPending)])) === isPending
+
+test('tips - the next transaction starts at COMMIT, and each is an entry of its own', async () => {
+  const { connect, rows, node, options } = await database()
+  const drafts = vi.spyOn(DraftPool.prototype, 'begin')
+  const indexNow = async () => (await node.database.execute(['DELETE FROM stock WHERE 0'], options)).raftIndex
+  const before = await indexNow()
+  const { land, committed } = await sellInFlight(connect)
+  const commits = [committed]
+  for (const id of [3, 4, 5]) {
+    const next = connect()
+    expect(await next(BEGIN, SELL)).toBe(0)
+    expect(await next('INSERT INTO stock (n) VALUES (0) RETURNING id')).toEqual([id])
+    commits.push(next('COMMIT'))
+  }
+  expect(await isPending(Promise.race(commits))).toBe(true)
+  land()
+  expect(await Promise.all(commits)).toEqual([0, 0, 0, 0])
+  expect((await rows('SELECT n FROM stock')).flat()).toEqual([0, 5, 0, 0, 0])
+  expect([await indexNow(), drafts.mock.calls]).toEqual([before + 5, []])
+})
+
+test.for([
+  ['a read', [LEFT], [0], [1]],
+  ['a read after a write', ['UPDATE stock SET n = 9 WHERE id = 2', 'SELECT sum(n) FROM stock'], [9], [10]],
+  ['RETURNING', ['UPDATE stock SET n = n + 7 WHERE id = 1 RETURNING n'], [7], [8]],
+  ['an INSERT that reads', [`INSERT INTO stock (n) VALUES ((${LEFT})) RETURNING n`], [0], [1]],
+  ['an error', [`SELECT abs(-9223372036854775807 - 1 + (${LEFT})) > 0`], 'SQLITE_ERROR', [1]],
+])('tips - %s shows nothing that has not committed', async ([, statements, landed, failed]) => {
+  for (const [outcome, expected] of Object.entries({ land: landed, fail: failed })) {
+    const { connect } = await database()
+    const sale = await sellInFlight(connect)
+    const reader = connect()
+    expect(await reader(BEGIN, 'SELECT n FROM stock WHERE id = 2')).toEqual([5])
+    const reading = reader(...statements)
+    expect(await isPending(reading)).toBe(true)
+    sale[outcome]()
+    expect(await reading).toEqual(expected)
+    expect(await reader('COMMIT')).toBe(0)
+  }
+})
+
+test.for(['ROLLBACK', 'COMMIT'])('tips - "sold out" rests on no sale that has failed, at %s', async (end) => {
+  for (const [outcome, expected] of Object.entries({ land: 0, fail: 'SQLITE_BUSY' })) {
+    const { connect } = await database()
+    const sale = await sellInFlight(connect)
+    const late = connect()
+    expect(await late(BEGIN, SELL)).toBe(0)
+    const ending = late(end)
+    expect(await isPending(ending)).toBe(true)
+    sale[outcome]()
+    expect(await ending).toBe(expected)
+    expect(await late(LEFT), 'the connection is usable').toEqual([outcome === 'land' ? 0 : 1])
+  }
+})
+
+test('tips - a ROLLBACK after the failure of an earlier commit is a conflict, too', async () => {
+  const { connect } = await database()
+  const sale = await sellInFlight(connect)
+  const late = connect()
+  await late(BEGIN, SELL)
+  sale.fail()
+  await sale.committed
+  expect(await late('ROLLBACK')).toBe('SQLITE_BUSY')
+})
+
+test('tips - a callback that throws "sold out" runs again if the sale has failed', async () => {
+  const { connect, node, options, rows } = await database()
+  const sale = await sellInFlight(connect)
+  const counts = []
+  await node.database.transaction(async (tx) => {
+    counts.push((await tx.query(SELL)).rowsAffected)
+    sale.fail()
+    if (counts.at(-1) === 0) throw new Error('sold out')
+  }, options)
+  expect([counts, await rows(LEFT)]).toEqual([[0, 1], [[0]]])
+})
+
+test('tips - a write that slips in before a commit makes its successors start again', async () => {
+  const { connect, leader, options } = await database()
+  const sale = await sellInFlight(connect)
+  const reader = connect()
+  const reading = reader(BEGIN, LEFT)
+  vi.spyOn(LeaseQueues.prototype, 'blocked').mockReturnValue(undefined)
+  await leader.database.execute(['UPDATE stock SET n = 10 WHERE id = 1'], options)
+  sale.land()
+  expect([await sale.committed, await reading, await reader('COMMIT')]).toEqual([0, [9], 0])
+})
+
+test('tips - a transaction sees a write that was acknowledged before its BEGIN, without the lease', async () => {
+  const { connect, leader, options } = await database()
+  const [first, second] = [connect(), connect()]
+  await first(BEGIN, LEFT)
+  // The write is committed only while the read index is on its way, as if this node lagged.
+  const { readIndex } = SqlService.prototype
+  vi.spyOn(LeaseQueues.prototype, 'blocked').mockReturnValue(undefined)
+  vi.spyOn(SqlService.prototype, 'readIndex').mockImplementationOnce(async function (...args) {
+    await leader.database.execute(['UPDATE stock SET n = 10 WHERE id = 1'], options)
+    await readIndex.apply(this, args)
+  })
+  const reading = second(BEGIN, LEFT)
+  await first('ROLLBACK')
+  expect([await reading, await second('COMMIT')]).toEqual([[10], 0])
+})
+
+test('tips - nodes and single writes take turns, with no conflict', async () => {
+  const { connect, rows, leader, options } = await database()
+  const client = async (node) => {
+    for (let i = 0; i < 15; i++) {
+      const send = connect(node)
+      const [n] = await send(BEGIN, LEFT)
+      await send(`UPDATE stock SET n = ${n + 1} WHERE id = 1`)
+      expect(await send('COMMIT')).toBe(0)
+      if (i % 5 === 0) await leader.database.execute(['UPDATE stock SET n = n + 100 WHERE id = 1'], options)
+    }
+  }
+  await Promise.all(cluster.nodes.flatMap(({ node }) => [client(node), client(node), client(node)]))
+  expect(await rows(LEFT)).toEqual([[1 + 9 * 315]])
+})
+
+const SCHEMA = [
+  'CREATE TABLE t (id INTEGER PRIMARY KEY, x UNIQUE)',
+  'CREATE TABLE c (t REFERENCES t ON DELETE CASCADE)',
+  'CREATE TRIGGER tu AFTER UPDATE ON t BEGIN INSERT INTO c VALUES (new.id); END',
+  "INSERT INTO t VALUES (1, 'a'), (2, 'b')",
+]
+const CONTENTS = ['SELECT * FROM t', 'SELECT * FROM c', 'SELECT name FROM sqlite_schema ORDER BY name']
+const pair = fc.tuple(fc.nat(5), fc.nat(5))
+const plain = pair.chain(([a, b]) =>
+  fc.constantFrom(
+    `INSERT OR REPLACE INTO t VALUES (${a}, ${b})`,
+    `INSERT OR IGNORE INTO t (x) VALUES (printf('%.*c', ${3000 * a + b}, 'x')) RETURNING id`,
+    `UPDATE OR IGNORE t SET x = ${a} WHERE id = ${b}`,
+    `DELETE FROM t WHERE id = ${a} RETURNING x`,
+    `SELECT count(*) FROM t WHERE id >= ${a}`,
+    ...CONTENTS,
+  ),
+)
+const other = pair.chain(([a, b]) =>
+  fc.constantFrom(
+    ...['', 'OR FAIL', 'OR ROLLBACK'].map(
+      (or) => `INSERT ${or} INTO t VALUES (${a}, ${b}), (${b + 3}, ${a + 2})`,
+    ),
+    `INSERT INTO c VALUES (${a})`,
+    "SELECT length(printf('%.*c', 200000, 'x'))",
+    'WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 30000) SELECT max(i) FROM n',
+    ...['SAVEPOINT s', 'ROLLBACK TO s', 'CREATE INDEX i ON c (t)', 'DROP INDEX i'],
+    'CREATE TABLE d (t REFERENCES t DEFERRABLE INITIALLY DEFERRED)',
+    ...[`INSERT INTO d VALUES (${a})`, 'DROP TABLE d'],
+    ...['CREATE VIRTUAL TABLE f USING fts5 (w)', "INSERT INTO f VALUES ('w')", 'DROP TABLE f'],
+  ),
+)
+const transaction = fc.record({
+  statements: fc.array(fc.oneof({ weight: 8, arbitrary: plain }, other), { minLength: 1, maxLength: 5 }),
+  end: fc.constantFrom('COMMIT', 'COMMIT', 'COMMIT', 'ROLLBACK'),
+})
+
+test('tips - transactions have the same results as one after the other in SQLite', async () => {
+  const { node, options, rows } = await database()
+  const property = fc.asyncProperty(fc.array(transaction, { minLength: 10, maxLength: 30 }), async (all) => {
+    const drops = ['f', 'd', 'c', 't', 'stock'].map((name) => `DROP TABLE IF EXISTS ${name}`)
+    await node.database.transaction([...drops, ...SCHEMA], options)
+    using alone = new DatabaseSync(':memory:', { enableForeignKeyConstraints: true })
+    alone.exec(SCHEMA.join(';'))
+    const onAlone = (sql: string) => {
+      try {
+        return alone.prepare(sql).all().map(Object.values)
+      } catch (error) {
+        return error.message
+      }
+    }
+    const endings = []
+    for (const { statements, end } of all) {
+      let last = { state: { ...NEW_SESSION, settings: { foreign_keys: 1 } }, transaction: undefined }
+      const compare = async (sql: string, expected = onAlone(sql)) => {
+        const response = await node.batches.run(
+          { ...last, steps: [{ sql, positional: [], named: {} }] },
+          options,
+        )
+        last = response
+        expect(response.results[0].values ?? response.results[0].message, sql).toEqual(expected)
+      }
+      for (const sql of [BEGIN, ...statements]) if (sql === BEGIN || alone.isTransaction) await compare(sql)
+      if (!alone.isTransaction) continue
+      const ending = compare(end)
+      // The next transaction begins while this one commits, unless a deferred key has kept it open.
+      if (!alone.isTransaction) endings.push(ending)
+      else await ending.then(() => compare('ROLLBACK'))
+    }
+    await Promise.all(endings)
+    for (const sql of CONTENTS) expect(await rows(sql)).toEqual(onAlone(sql))
+  })
+  await fc.assert(property, { numRuns: runs(6) })
+})
+
+test('tips - an idle transaction keeps its turn, and then goes on with its snapshot', {
+  tags: 'ci',
+}, async () => {
+  const leaseMs = { idle: 2_000, contended: 4_000, renewal: TIMING.leaseMs.renewal }
+  await using short = await startCluster({ timing: { leaseMs } })
+  const { connect, leader, options } = await database(short)
+  const insert = () => leader.database.execute(['INSERT INTO stock (n) VALUES (0)'], options)
+  const checkout = connect()
+  await checkout(BEGIN, 'INSERT INTO stock (n) VALUES (7)')
+  const waiting = insert()
+  await sleep(leaseMs.idle + 2 * leaseMs.renewal)
+  expect(await checkout('COMMIT')).toBe(0)
+  await waiting
+
+  const report = connect()
+  expect(await report(BEGIN, 'SELECT count(*) FROM stock')).toEqual([4])
+  await insert()
+  expect([await report('SELECT count(*) FROM stock'), await report('COMMIT')]).toEqual([[4], 0])
+})
