@@ -1,6 +1,8 @@
 import { type Bug, edit, unit } from './mutant.ts'
 
 const POOL = 'src/sql/threads/draft-pool.ts'
+const ON_TIP = 'src/services/batches/tip-transaction.ts'
+const tips = (title: string) => unit('cluster/tips', `tips - ${title}`)
 const TESTS = 'unit/sql/drafts/drafts'
 
 export const DRAFTS: readonly Bug[] = [
@@ -26,6 +28,41 @@ export const DRAFTS: readonly Bug[] = [
           ),
           unit('sim/transactions', 'simulation - interactive transactions are strictly serializable'),
         ],
+      },
+      {
+        what: 'a transaction begins on the tip without a read index of its own',
+        edits: [
+          edit('src/services/batches/line.ts', 'this.#lease !== undefined && !this.#willCatchUp', 'false'),
+        ],
+        caughtBy: [
+          tips('a transaction sees a write that was acknowledged before its BEGIN, without the lease'),
+        ],
+      },
+      {
+        what: "the tip is not rebuilt after another node's write",
+        edits: [
+          edit(
+            'src/sql/drafts/lineage.ts',
+            'if (place > this.#applied + 1) this.break()',
+            'if (place > this.#applied + 1) return',
+          ),
+        ],
+        caughtBy: [tips('a write that slips in before a commit makes its successors start again')],
+      },
+      {
+        what: 'a read on the tip shows a commit in flight',
+        edits: [edit(ON_TIP, 'isDeepStrictEqual(applied.values, result.values)', 'true')],
+        caughtBy: [tips('a read shows nothing that has not committed')],
+      },
+      {
+        what: 'any RETURNING on the tip is shown at once',
+        edits: [edit(ON_TIP, 'return returnsOwnRow(step)', 'return true')],
+        caughtBy: [tips('RETURNING shows nothing that has not committed')],
+      },
+      {
+        what: 'a ROLLBACK on the tip does not wait for the commits before it',
+        edits: [edit(ON_TIP, 'return (await this.#isFounded())', 'return true')],
+        caughtBy: [tips('"sold out" rests on no sale that has failed, at ROLLBACK')],
       },
       {
         what: "a draft's version is only pinned while a statement runs",
