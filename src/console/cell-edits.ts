@@ -44,6 +44,8 @@ export function useCellEdits(table: Table, onSaved: (row: SheetRow | undefined) 
   }
   /** The value that each edit left in its cell. */
   const values = useRef(new WeakMap<Edit, Cell>()).current
+  /** The edits that may have been saved, so that their cell's value is not known. */
+  const inDoubt = useRef(new WeakMap<Edit, Outcome>()).current
   const isClosed = useIsClosed()
   /** Does nothing if a correction has taken the edit's place. */
   const replace = (edit: Edit, ...next: Edit[]): void =>
@@ -51,6 +53,11 @@ export function useCellEdits(table: Table, onSaved: (row: SheetRow | undefined) 
 
   async function write(edit: Edit): Promise<Outcome> {
     const { row, column, text, corrects } = edit
+    const doubt = corrects && inDoubt.get(corrects)
+    if (doubt) {
+      inDoubt.set(edit, doubt)
+      return doubt
+    }
     const at = table.columns.indexOf(column)
     const seen: Cell = (corrects ? values.get(corrects) : row.cells[at]) ?? null
     values.set(edit, seen)
@@ -66,7 +73,12 @@ export function useCellEdits(table: Table, onSaved: (row: SheetRow | undefined) 
       values.set(edit, stored ? (stored.cells[at] ?? null) : to)
       onSaved(stored)
     }
-    if (outcome.kind === 'error' && outcome.isInDoubt) onSaved(undefined)
+    if (outcome.kind === 'error' && outcome.isInDoubt) {
+      const message =
+        'Not saved, because the edit before it may have succeeded. Check the table before you retry.'
+      inDoubt.set(edit, { kind: 'error', message })
+      onSaved(undefined)
+    }
     return outcome
   }
   function commit(edit: Edit): void {

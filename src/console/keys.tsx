@@ -269,7 +269,10 @@ function KeyDialog({ name, close }: KeyDialogInit): JSX.Element {
           label="Confirm delete"
           close={() => setSure(false)}
           run={async () => {
-            await connection.call('key-delete', { key: name, revision: stored?.revision })
+            await connection.call(stored ? 'key-delete-if' : 'key-delete', {
+              key: name,
+              revision: stored?.revision,
+            })
             say('Deleted')
             close(true)
           }}

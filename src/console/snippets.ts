@@ -221,7 +221,7 @@ function write(action: Action, { session, url }: SnippetContext): Written {
       return {
         ...(known &&
           served(kind === 'get' ? at('storage/get', { key }) : `-X DELETE ${at('storage/delete', { key })}`)),
-        call: { name: kind === 'get' ? 'key' : 'key-delete', body: { key: base64(key) } },
+        call: { name: kind === 'get' ? 'key-get' : 'key-delete', body: { key: base64(key) } },
         ...(known && { cli: { name: `storage ${kind}`, values: [key] } }),
         code: `console.log(await client.storage().${kind}(${data(key)}))`,
       }

@@ -84,7 +84,7 @@ export class AppProcess {
       await mkdir(join(directory, APP_FILES.temporary))
       const home = join(directory, APP_FILES.home)
       await mkdir(home, { mode: READ_ONLY_FOLDER })
-      const launcher = init.code.scratch ? await launcherFor(home) : []
+      const launcher = init.code.scratch ? await launcherFor(home, programFiles()) : []
       init.signal.throwIfAborted()
       app = new AppProcess(directory, launcher, init)
       const entry = join(directory, APP_FILES.code, init.code.entry)
@@ -103,13 +103,9 @@ export class AppProcess {
     const database = createServer(onSocket).on('error', () => {})
     if (start.database) database.listen(join(directory, APP_FILES.database)).unref()
     const root = join(directory, APP_FILES.code)
-    const script = isSingleExecutable() ? undefined : realpathSync(process.argv[1] ?? '')
-    const [program = '', ...args] = [
-      ...launcher,
-      process.execPath,
-      ...(script ? [script] : []),
-      'app-process',
-    ]
+    const files = programFiles()
+    const [, script] = files
+    const [program = '', ...args] = [...launcher, ...files, 'app-process']
     const child = spawn(program, args, {
       cwd: join(root, code.cwd ?? ''),
       env: environmentOf({ directory, script, code, childProcesses, memoryMiB: start.memoryMiB }),
@@ -276,6 +272,11 @@ export class AppProcess {
     this.#send(message)
     return await promise.finally(() => clearTimeout(timer))
   }
+}
+
+/** The executable, and the main module unless that is part of it. */
+function programFiles(): string[] {
+  return [process.execPath, ...(isSingleExecutable() ? [] : [realpathSync(process.argv[1] ?? '')])]
 }
 
 /** Ends what the process has started. */

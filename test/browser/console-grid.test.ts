@@ -152,6 +152,20 @@ describe('console grid', { tags: 'ci', timeout: 90_000 }, () => {
     await holds('SELECT customer FROM orders WHERE id = 3', [['XYZ']])
   })
 
+  test('does not take a correction for saved if the edit before it is in doubt', async () => {
+    const held = Promise.withResolvers<void>()
+    await page.route('**/api/sql', async (route) => {
+      await Promise.all([route.fetch(), held.promise])
+      await route.abort()
+    })
+    await cell(3, 2).click()
+    await keys('X Enter ArrowUp')
+    await page.keyboard.type('Customer 3')
+    await keys('Enter')
+    held.resolve()
+    await shows('the edit before it may have succeeded')
+  })
+
   test('copies and pastes, saves on a click elsewhere, and opens long values in the dialog', async () => {
     await cell(1, 2).press('Control+c')
     await shows('Copied')

@@ -173,6 +173,36 @@ describe('board', { tags: ['release'], timeout: 300_000 }, () => {
     await anna.hasStatus('Synced')
   })
 
+  test('the next sign-in does not retry a write that was rejected for a conflict', async () => {
+    const anna = await ownerOf(['Venue'])
+    await anna.goOffline()
+    await anna.remove('Venue')
+    await site.sql("UPDATE tasks SET title = 'Venue is booked'")
+    await anna.goOnline()
+    await anna.hasStatus('1 to review')
+    await expect.poll(() => anna.page.evaluate('localStorage.rejected')).toBeDefined()
+    await site.sql("UPDATE tasks SET title = 'Venue'")
+    await site.sql('DELETE FROM auth_session')
+    await anna.page.reload()
+    await anna.page.getByText('signed out with unsaved changes').waitFor()
+    await anna.signIn()
+    await anna.button('Retry').waitFor()
+    await anna.add('Menu')
+    await expect.poll(savedTitles).toEqual(['Venue', 'Menu'])
+  })
+
+  test('signing out fails while the session cannot be deleted', async () => {
+    const anna = await ownerOf(['Logo'])
+    await site.sql("CREATE TRIGGER kept BEFORE DELETE ON auth_session BEGIN SELECT RAISE(ABORT, 'kept'); END")
+    await anna.button('Sign out').click()
+    await anna.dialog
+      .getByText('you may still be signed in')
+      .waitFor({ timeout: 20_000 })
+      .finally(() => site.sql('DROP TRIGGER kept'))
+    await anna.button('Try again').click()
+    await expectForgotten(anna)
+  })
+
   test('a deleted account leaves its other devices, with any unsent writes', async () => {
     const anna = await ownerOf(['Logo'])
     const [idle, away] = [await secondDeviceOf(anna), await secondDeviceOf(anna)]

@@ -18,6 +18,12 @@ const before = createAuthMiddleware(async (call) => {
     if (/^[\w.+'-]{1,64}@[\w.-]{1,189}$/.test(email) && !(await users.findUserByEmail(email)))
       await users.createUser({ email, name: '', emailVerified: false }, { method: 'email-otp' })
   }
+  // Better Auth would report success even if the session stays, and with it the access of its tokens.
+  if (path === '/sign-out') {
+    const { adapter, authCookies, secret } = call.context
+    const value = await call.getSignedCookie(authCookies.sessionToken.name, secret)
+    if (value) await adapter.deleteMany({ model: 'session', where: [{ field: 'token', value }] })
+  }
   // Within a day of signing in, Better Auth would delete any account without its password.
   if (path === '/delete-user' && !body?.password) {
     const session = await getSessionFromCtx(call)

@@ -34,7 +34,7 @@ const PROJECT = z.strictObject({
   databaseSocket: z.boolean().optional(),
   health: z.union([HEALTH_PATH, z.literal(false)]).optional(),
   /** `false` says that something else applies the project's migrations. */
-  migrations: z.union([z.string(), z.literal(false)]).optional(),
+  migrations: z.union([z.string().min(1), z.literal(false)]).optional(),
   /** `false` lets a deployment drop a column with values, or go live without its scripts and styles. */
   strict: z.boolean().optional(),
   devPort: z.int().min(1_024).max(65_000).default(5_173),

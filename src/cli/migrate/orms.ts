@@ -23,6 +23,7 @@ const ORMS = [
   },
 ] as const
 
+const OTHER_DATABASE = /(?:dialect|provider)\W+(?:postgres|mysql|singlestore|mongodb|sqlserver|cockroach|gel)/
 const SQL_FOLDERS = ['migrations', 'db/migrations', 'database/migrations']
 
 /** Prisma 8 opens SQLite only as a local file, through `node:sqlite`, and has no driver for libSQL. */
@@ -61,14 +62,16 @@ export function findSqlFolder(dir: string): string | undefined {
 /** Keeps code from going live on an old schema, when the first migration came after `debros init`. */
 export function rejectUnnamedMigrations(dir: string): void {
   const orm = findOrm(dir)
-  if (orm?.isSqlite === false) return
-  const hasOwn = orm && globSync('{*,*/migration}.sql', { cwd: join(dir, orm.folder) }).length > 0
-  const folder = hasOwn ? orm.folder : findSqlFolder(dir)
+  if (orm && OTHER_DATABASE.test(textOf(dir, ORMS.find(({ name }) => name === orm.name)?.files ?? ''))) return
+  const usual = [...ORMS.map(({ usualFolder }) => usualFolder), ...SQL_FOLDERS]
+  const folder = [orm?.folder ?? [], usual]
+    .flat()
+    .find((one) => globSync('{*,*/migration}.sql', { cwd: join(dir, one) }).length > 0)
   if (folder === undefined) return
   throw new DebrosError(
     'CONFIG_INVALID',
     `nothing was deployed, because debros.json does not say who applies the migrations in ${folder}. ` +
-      `Add "migrations": "${folder}" to let deploy apply them, or "migrations": false if something else does`,
+      `If your code or a release script does, add "migrations": false. To let deploy do it, add "migrations": "${folder}"`,
   )
 }
 

@@ -115,13 +115,14 @@ export const DATA_CALLS: ConsoleRoutes = {
     }
     return await swap(node, { key, value, ...ttl }, revision, options)
   }),
-  'key-delete': call(
-    KEY.extend({ revision: z.int().positive().optional() }),
-    async ({ node, body: { key, revision }, options }) => {
-      if (revision !== undefined) return await swap(node, { key, value: undefined }, revision, options)
-      await node.storage.delete(key, options)
-      return {}
-    },
+  'key-delete': call(KEY, async ({ node, body, options }) => {
+    await node.storage.delete(body.key, options)
+    return {}
+  }),
+  /** It is a call of its own, because an older node would ignore the revision. */
+  'key-delete-if': call(
+    KEY.extend({ revision: z.int().positive() }),
+    ({ node, body: { key, revision }, options }) => swap(node, { key, value: undefined }, revision, options),
   ),
   changes: rawCall(CHANGES, async ({ node, body: { tables, from }, options, check }) => {
     check('read', { kind: 'database' })

@@ -4,7 +4,7 @@ import { useEffect } from 'react'
 import type { Data } from '../data.ts'
 import { explain } from '../errors.ts'
 import { STATUS_NAMES, type Task } from '../schema.ts'
-import { resumedAt } from '../session.ts'
+import { getAccessToken, resumedAt } from '../session.ts'
 import { type Intent, intentOf } from '../writes.ts'
 import { Notice, Notices } from './notice.tsx'
 
@@ -32,6 +32,12 @@ export function Problems({ data }: { data: Data }) {
   const error =
     data.teams.error ?? data.members.error ?? data.tasks.error ?? (isTemporary ? undefined : problem)
   const message = closedTables ? 'This version of the app cannot sync. Reload it.' : error && explain(error)
+  // If the session outlives a rejection, that had another reason, and only the user may retry the write.
+  const ids = JSON.stringify(data.refused.map(({ id }) => id))
+  useEffect(() => {
+    if (ids === '[]') return
+    getAccessToken().then((token) => token && localStorage.setItem('rejected', ids), console.error)
+  }, [ids])
   const notices = data.refused.map((write) => <Rejected key={write.id} data={data} write={write} />)
   if (message)
     notices.unshift(
@@ -44,6 +50,9 @@ export function Problems({ data }: { data: Data }) {
 
 /** The writes that were retried automatically. A retry has a new id, but the same intent. */
 const retried = new Set<string>()
+const leftToUser: string[] = JSON.parse(localStorage.getItem('rejected') ?? '[]')
+/** Later, a retry would come as a surprise. */
+const RETRY_MS = 60_000
 
 function Rejected({ data, write }: { data: Data; write: RefusedWrite }) {
   const intent = intentOf(write)
@@ -52,7 +61,8 @@ function Rejected({ data, write }: { data: Data; write: RefusedWrite }) {
   // Signing in again saves what the ended session could not. If the retry fails, the notice stays.
   useEffect(() => {
     const key = JSON.stringify(intent)
-    if (obstacle || (intent.madeAt ?? 0) >= resumedAt || retried.has(key)) return
+    const isOfEndedSession = (intent.madeAt ?? 0) < resumedAt && !leftToUser.includes(write.id)
+    if (obstacle || !isOfEndedSession || retried.has(key) || Date.now() > resumedAt + RETRY_MS) return
     retried.add(key)
     data.replica.retry(write.id).catch(console.error)
   })
