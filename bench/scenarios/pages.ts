@@ -28,6 +28,10 @@ interface Case {
   readonly path?: string
   /** The share of requests that are transactions. */
   readonly writes?: number
+  /** Where those are sent. @default `/toggle` */
+  readonly writePath?: string
+  /** Whether the clients are spread over apps on all three machines. */
+  readonly isSpread?: boolean
   /** The least ratio to PostgreSQL. */
   readonly target?: number
   /** Seconds. More where a row is the first to use some code. */
@@ -36,6 +40,8 @@ interface Case {
 }
 
 const MIXED = { label: 'Pages with 10 % transactions, 32 clients', clients: 32, writes: 0.1, warmUp: 15 }
+const WRITES = { clients: 32, writes: 1, warmUp: 10 }
+const SPREAD = { clients: 33, isSpread: true }
 const SETUPS = {
   one: {
     label: 'One node',
@@ -53,6 +59,9 @@ const SETUPS = {
       { id: 'mixed', ...MIXED, target: 1 },
       { id: 'writes-32', label: 'Transactions, 32 clients', clients: 32, writes: 1, target: 0.7, warmUp: 15 },
       { id: 'writes-1', label: 'Transactions, 1 client', clients: 1, writes: 1, target: 0.3, warmUp: 2 },
+      { id: 'hot', label: 'Transactions on one row, 32 clients', ...WRITES, writePath: '/hot' },
+      { id: 'insert', label: 'A plain INSERT, 32 clients', ...WRITES, writePath: '/note' },
+      { id: 'prisma', label: "Prisma's nested create, 32 clients", ...WRITES, writePath: '/order' },
     ],
   },
   next: {
@@ -66,7 +75,21 @@ const SETUPS = {
       { id: 'pages-1', label: 'Pages, 1 client', clients: 1, target: 0.5, warmUp: 4 },
       { id: 'mixed', ...MIXED, target: 0.85 },
       { id: 'writes-32', label: 'Transactions, 32 clients', clients: 32, writes: 1, target: 0.6, warmUp: 15 },
-      { id: 'writes-1', label: 'Transactions, 1 client', clients: 1, writes: 1, warmUp: 15 },
+      { id: 'writes-1', label: 'Transactions, 1 client', clients: 1, writes: 1, warmUp: 2 },
+      {
+        id: 'spread-writes',
+        label: 'Transactions, apps on all, 33 clients',
+        ...WRITES,
+        ...SPREAD,
+        target: 0.4,
+      },
+      {
+        id: 'spread-mixed',
+        ...MIXED,
+        ...SPREAD,
+        label: 'Pages with 10 % transactions, apps on all, 33 clients',
+        target: 0.7,
+      },
     ],
   },
 } as const satisfies Record<string, { label: string; cases: readonly Case[] }>
@@ -76,6 +99,8 @@ type Setup = keyof typeof SETUPS
 /** Where visitors connect, and the processes of that machine, without their children. */
 interface Site {
   readonly port: number
+  /** The ports of the other machines' apps. */
+  readonly others?: readonly number[]
   readonly pids: readonly number[]
 }
 
@@ -107,12 +132,16 @@ async function startSites(bench: Bench, setup: Setup, stack: AsyncDisposableStac
   }
   for (const [name, root] of bench.builds()) {
     const servers = serversIn(name, root)
-    const { leader, follower } = await servers.startCluster(setup === 'three' ? 3 : 1)
+    const { leader, follower, all } = await servers.startCluster(setup === 'three' ? 3 : 1)
     await servers.deploy(leader, libsql, { server: 'server.js', routes: ['/'] })
     await fill(leader)
     const next = { server: '.next/standalone', entry: 'server.js', health: '/page' }
     if (setup === 'next') await servers.deploy(leader, libsql, next)
-    sites.set(name, { port: follower.port, pids: [follower.pid] })
+    sites.set(name, {
+      port: follower.port,
+      others: all.slice(0, -1).map(({ port }) => port),
+      pids: [follower.pid],
+    })
   }
   const own = serversIn('own')
   const startApp = async (entry: string, url: string): Promise<WebServer> => {
@@ -127,7 +156,10 @@ async function startSites(bench: Bench, setup: Setup, stack: AsyncDisposableStac
   const { url, pid } = await startPostgres(directory, stack, { hasStandby: setup === 'three' })
   const hono = await fill(await startApp(join(pg, 'server.js'), url))
   const app = setup === 'next' ? await startApp(join(pg, '.next/standalone/server.js'), url) : hono
-  sites.set('postgres', await behindNginx(app, pid))
+  const others: number[] = []
+  while (setup === 'three' && others.length < 2)
+    others.push((await behindNginx(await startApp(join(pg, 'server.js'), url))).port)
+  sites.set('postgres', { ...(await behindNginx(app, pid)), others })
   if (setup === 'one')
     sites.set(
       'sqlite',
@@ -165,14 +197,16 @@ async function measure(bench: Bench, one: Case, all: ReadonlyMap<SystemName, Sit
 }
 
 /** Rejects if any request fails. */
-async function turn({ port, pids }: Site, { clients, path = '/page', writes = 0 }: Case, seconds: number) {
+async function turn({ port, others = [], pids }: Site, one: Case, seconds: number) {
+  const { clients, path = '/page', writes = 0, writePath = '/toggle', isSpread } = one
+  const ports = isSpread ? [port, ...others] : [port]
   const sinceMs = performance.now()
   const latencies: number[] = []
-  const client = async (): Promise<void> => {
-    const connection = new HttpConnection(`127.0.0.1:${port}`)
+  const client = async (_: unknown, i: number): Promise<void> => {
+    const connection = new HttpConnection(`127.0.0.1:${ports[i % ports.length]}`)
     for (let nowMs = performance.now(); nowMs - sinceMs < 1_000 * seconds; nowMs = performance.now()) {
       await (Math.random() < writes
-        ? connection.post('/toggle', '')
+        ? connection.post(writePath, '')
         : connection.send(`GET ${path} HTTP/1.1\r\nHost: localhost\r\n\r\n`))
       latencies.push(performance.now() - nowMs)
     }

@@ -38,12 +38,14 @@ export class WebServers {
   }
 
   /** A single node is also its own `follower`. */
-  async startCluster(size: 1 | 3 = 3): Promise<Record<'leader' | 'follower', WebServer>> {
+  async startCluster(
+    size: 1 | 3 = 3,
+  ): Promise<Record<'leader' | 'follower', WebServer> & { all: readonly WebServer[] }> {
     writeFileSync(join(this.#directory, 'secret'), SECRET, { mode: 0o600 })
     const leader = await this.#startNode()
-    if (size === 1) return { leader, follower: leader }
-    await this.#startNode()
-    return { leader, follower: await this.#startNode() }
+    if (size === 1) return { leader, follower: leader, all: [leader] }
+    const [second, follower] = [await this.#startNode(), await this.#startNode()]
+    return { leader, follower, all: [leader, second, follower] }
   }
 
   async #startNode(): Promise<WebServer> {
@@ -86,10 +88,15 @@ export class WebServers {
   }
 
   async raftStatus(): Promise<StatusDocument['store']['raft']> {
+    return (await this.storeStatus()).raft
+  }
+
+  /** Of the first node. */
+  async storeStatus(): Promise<StatusDocument['store']> {
     const { username, password } = operatorOf(SECRET)
     const headers = { authorization: `Basic ${btoa(`${username}:${password}`)}` }
     const response = await fetch(`http://127.0.0.1:${this.#nodes[0]?.http}/status`, { headers })
-    return ((await response.json()) as StatusDocument).store.raft
+    return ((await response.json()) as StatusDocument).store
   }
 
   async startCaddy(directive: string): Promise<WebServer> {

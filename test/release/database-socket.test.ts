@@ -163,10 +163,18 @@ const STATEMENT = fc.oneof(
   }),
 )
 const CALL = fc.record({
-  kind: fc.constantFrom(...Array(6).fill('execute'), 'two arguments', 'batch', 'transaction'),
-  statements: fc.array(STATEMENT, { minLength: 1, maxLength: 3 }),
+  kind: fc.constantFrom(
+    ...Array(6).fill('execute'),
+    'two arguments',
+    'batch',
+    ...Array(4).fill('transaction'),
+  ),
+  statements: fc.array(
+    fc.tuple(STATEMENT, fc.nat(5)).map(([one, n]) => ({ ...one, inBatch: n === 5 })),
+    { minLength: 1, maxLength: 3 },
+  ),
   mode: fc.constantFrom('write', 'deferred', 'read'),
-  end: fc.constantFrom('commit', 'rollback'),
+  end: fc.constantFrom('commit', 'commit', 'rollback', 'close'),
 })
 
 test('database socket - generated calls have the same results as over HTTP', async () => {

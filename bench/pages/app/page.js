@@ -3,7 +3,7 @@ import { and, count, desc, eq, sql } from 'drizzle-orm'
 import { db, tables } from './db/index.js'
 import { TASKS, USERS } from './db/tables.js'
 
-const { users, teams, tasks, comments } = tables
+const { users, teams, tasks, comments, events } = tables
 const pick = (count) => 1 + Math.floor(Math.random() * count)
 
 const QUERIES = {
@@ -44,12 +44,12 @@ export async function load(queries = QUERIES) {
 }
 
 /** Reads a task, toggles it, and counts the edit. */
-export function toggle() {
+export function toggle(among = TASKS) {
   return db.transaction(async (tx) => {
     const [task] = await tx
       .select()
       .from(tasks)
-      .where(eq(tasks.id, pick(TASKS)))
+      .where(eq(tasks.id, pick(among)))
     await tx
       .update(tasks)
       .set({ done: 1 - task.done })
@@ -59,4 +59,8 @@ export function toggle() {
       .set({ edits: sql`${teams.edits} + 1` })
       .where(eq(teams.id, task.team))
   })
+}
+
+export async function note() {
+  await db.insert(events).values({ body: 'Somebody has looked at a page' })
 }

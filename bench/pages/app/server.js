@@ -3,7 +3,7 @@ import { Hono } from 'hono'
 import { html } from 'hono/html'
 import { run } from './db/index.js'
 import { SETUP } from './db/tables.js'
-import { load, PREPARED, toggle } from './page.js'
+import { load, note, PREPARED, toggle } from './page.js'
 
 const render = ({ user, team, list, open, latest }) => html`<!doctype html>
   <title>${team.name}</title>
@@ -16,6 +16,10 @@ const app = new Hono()
   .get('/page', async (c) => c.html(render(await load())))
   .get('/prepared', async (c) => c.html(render(await load(PREPARED))))
   .post('/toggle', async (c) => c.text((await toggle()) ?? 'ok'))
+  .post('/hot', async (c) => c.text((await toggle(1)) ?? 'ok'))
+  .post('/note', async (c) => c.text((await note()) ?? 'ok'))
+  // Imported late, so that Prisma's memory counts only in the last row.
+  .post('/order', async (c) => c.text((await (await import('./order.js')).order()) ?? 'ok'))
   .post('/setup', async (c) => {
     for (const sql of SETUP) await run(sql)
     return c.text('ok')

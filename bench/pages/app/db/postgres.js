@@ -5,3 +5,5 @@ import { tablesOf } from './tables.js'
 export const db = drizzle(process.env.DATABASE_URL)
 export const tables = tablesOf(pgTable, integer, text)
 export const run = (sql) => db.$client.query(sql)
+export const prismaAdapter = async () =>
+  new (await import('@prisma/adapter-pg')).PrismaPg({ connectionString: process.env.DATABASE_URL })

@@ -9,6 +9,7 @@ export function tablesOf(table, integer, text) {
     teams: table('teams', { id: id(), name: text(), edits: integer() }),
     tasks: table('tasks', { id: id(), team: integer(), owner: integer(), title: text(), done: integer() }),
     comments: table('comments', { id: id(), team: integer(), body: text() }),
+    events: table('events', { body: text() }),
   }
 }
 
@@ -22,6 +23,10 @@ export const SETUP = [
   'CREATE TABLE teams (id INTEGER PRIMARY KEY, name TEXT, edits INTEGER)',
   'CREATE TABLE tasks (id INTEGER PRIMARY KEY, team INTEGER, owner INTEGER, title TEXT, done INTEGER)',
   'CREATE TABLE comments (id INTEGER PRIMARY KEY, team INTEGER, body TEXT)',
+  'CREATE TABLE events (body TEXT)',
+  'CREATE TABLE orders (id TEXT PRIMARY KEY, buyer INTEGER NOT NULL)',
+  'CREATE TABLE items (id TEXT PRIMARY KEY, order_id TEXT NOT NULL REFERENCES orders, name TEXT NOT NULL)',
+  'CREATE INDEX items_by_order ON items (order_id)',
   fill('users', USERS, `i % ${TEAMS} + 1, 'User ' || i, 'user' || i || '@example.org'`),
   fill('teams', TEAMS, `'Team ' || i, 0`),
   fill('tasks', TASKS, `i % ${TEAMS} + 1, i % ${USERS} + 1, 'Prepare the report number ' || i, i % 7 % 2`),

@@ -55,8 +55,14 @@ async function run(client, { kind, statements, mode, end }) {
   const outcomes = []
   const transact = async () => {
     const transaction = await client.transaction(mode)
-    for (const one of statements) outcomes.push(await outcomeOf(() => transaction.execute(statementOf(one))))
-    await transaction[end]()
+    const send = (one) =>
+      outcomeOf(() =>
+        one.inBatch ? transaction.batch([statementOf(one)]) : transaction.execute(statementOf(one)),
+      )
+    for (const one of statements) outcomes.push(await send(one))
+    outcomes.push(transaction.closed, await outcomeOf(() => transaction[end]()), transaction.closed)
+    outcomes.push(await send({ sql: 'SELECT 1' }), await outcomeOf(() => transaction.commit()))
+    await transaction.rollback()
   }
   return [await outcomeOf(transact), outcomes]
 }
