@@ -5,7 +5,7 @@
 import { Backoff, DebrosError, TIMER_MS_MAX, toError, withinLimits } from '../base/index.ts'
 import type { SqlValue } from '../sql/index.ts'
 import { checkParameters, NEW_SESSION, type StepError, transactionStepOf } from '../sql/portable/index.ts'
-import { type BatchResponse, type BatchService, hasDraft } from './batches.ts'
+import { type BatchResponse, type BatchService, isUnconfirmed, unconfirmed } from './batches.ts'
 import type { RowValues, StatementInput, StatementParameters } from './database.ts'
 import type { CallOptions } from './options.ts'
 import { type QueryResult, queryResultOfStep } from './sql-calls.ts'
@@ -135,13 +135,14 @@ class Attempt {
 
   /**
    * Rolls back, and rethrows the callback's error. That may rest on a count of changes, which is given before earlier
-   * commits have landed. If one of them has failed, the transaction has a conflict instead.
+   * commits have landed. Unless they are known to have, the transaction has a conflict instead.
    */
   async confirm(error: unknown): Promise<never> {
-    if (this.failure !== undefined || !hasDraft(this.#last.transaction)) throw error
-    await this.send('ROLLBACK', 'rollback').catch((cause: unknown) => {
-      this.failure = toError(cause)
-      if (cause instanceof DebrosError && RERUN.has(cause.code)) throw cause
+    if (this.failure !== undefined || !isUnconfirmed(this.#last.transaction)) throw error
+    await this.send('ROLLBACK', 'rollback').catch(() => {
+      const { code, message } = unconfirmed()
+      this.failure = errorOf({ kind: 'error', code, message })
+      throw this.failure
     })
     throw error
   }

@@ -3,8 +3,12 @@ import { DatabaseSync } from 'node:sqlite'
 import { setTimeout as sleep } from 'node:timers/promises'
 import fc from 'fast-check'
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest'
+import { NODE } from '../../src/api/access/index.ts'
+import { UNCONFIRMED } from '../../src/api/index.ts'
 import { DebrosError, TIMING } from '../../src/base/index.ts'
 import { LeaseQueues } from '../../src/cluster/log/lease-queues.ts'
+import { Stream } from '../../src/server/gateway/hrana/stream.ts'
+import { expired } from '../../src/services/batches/coordinator.ts'
 import { SqlService } from '../../src/services/sql/database-service.ts'
 import { NEW_SESSION } from '../../src/sql/portable/index.ts'
 import { DraftPool } from '../../src/sql/threads/draft-pool.ts'
@@ -19,6 +23,7 @@ const STOCK = [
   'INSERT INTO stock VALUES (1, 1), (2, 5)',
 ]
 const SELL = 'UPDATE stock SET n = n - 1 WHERE id = 1 AND n > 0'
+const MARK_SOLD_OUT = 'UPDATE stock SET n = 0 WHERE n = 0'
 const LEFT = 'SELECT n FROM stock WHERE id = 1'
 
 let cluster: TestCluster
@@ -40,7 +45,7 @@ async function database(of = cluster) {
     let last = { state: { ...NEW_SESSION, settings: { foreign_keys: 1 } }, transaction: undefined }
     const send = async (...texts: string[]) => {
       const steps = texts.map((sql) => ({ sql, positional: [], named: {} }))
-      const { results, ...rest } = await at.batches.run({ ...last, steps }, options)
+      const { results, ...rest } = await at.batches.run({ ...last, steps }, { ...options, ...send.options })
       last = rest
       const result = results.at(-1)
       return result.code ?? (result.columns.length > 0 ? result.values.flat() : result.rowsAffected)
@@ -83,7 +88,7 @@ test('tips - the next transaction starts at COMMIT, and each is an entry of its 
   const commits = [committed]
   for (const id of [3, 4, 5]) {
     const next = connect()
-    expect(await next(BEGIN, SELL)).toBe(0)
+    expect(await next(BEGIN, MARK_SOLD_OUT)).toBe(id - 2)
     expect(await next('INSERT INTO stock (n) VALUES (0) RETURNING id')).toEqual([id])
     commits.push(next('COMMIT'))
   }
@@ -97,6 +102,7 @@ test('tips - the next transaction starts at COMMIT, and each is an entry of its 
 test.for([
   ['a read', [LEFT], [0], [1]],
   ['a read after a write', ['UPDATE stock SET n = 9 WHERE id = 2', 'SELECT sum(n) FROM stock'], [9], [10]],
+  ['a count of zero', [SELL], 0, 1],
   ['RETURNING', ['UPDATE stock SET n = n + 7 WHERE id = 1 RETURNING n'], [7], [8]],
   ['an INSERT that reads', [`INSERT INTO stock (n) VALUES ((${LEFT})) RETURNING n`], [0], [1]],
   ['an error', [`SELECT abs(-9223372036854775807 - 1 + (${LEFT})) > 0`], 'SQLITE_ERROR', [1]],
@@ -119,7 +125,7 @@ test.for(['ROLLBACK', 'COMMIT'])('tips - "sold out" rests on no sale that has fa
     const { connect } = await database()
     const sale = await sellInFlight(connect)
     const late = connect()
-    expect(await late(BEGIN, SELL)).toBe(0)
+    expect(await late(BEGIN, MARK_SOLD_OUT)).toBe(1)
     const ending = late(end)
     expect(await isPending(ending)).toBe(true)
     sale[outcome]()
@@ -132,10 +138,45 @@ test('tips - a ROLLBACK after the failure of an earlier commit is a conflict, to
   const { connect } = await database()
   const sale = await sellInFlight(connect)
   const late = connect()
-  await late(BEGIN, SELL)
+  await late(BEGIN, MARK_SOLD_OUT)
   sale.fail()
   await sale.committed
   expect(await late('ROLLBACK')).toBe('SQLITE_BUSY')
+})
+
+test('tips - a ROLLBACK that cannot wait for the commits before it is a conflict', async () => {
+  const { connect } = await database()
+  const sale = await sellInFlight(connect)
+  const late = connect()
+  await late(BEGIN, MARK_SOLD_OUT)
+  late.options = { timeoutMs: 3_000 }
+  expect(await late('ROLLBACK')).toBe('SQLITE_BUSY')
+  sale.land()
+  await sale.committed
+})
+
+test("tips - a libSQL stream's ROLLBACK is a conflict if the node with its unconfirmed count is gone", async () => {
+  const services = { batches: { run: () => Promise.reject(expired()), abandon: async () => {} } }
+  const rollBack = (transaction) =>
+    new Stream({ session: NEW_SESSION, transaction })
+      .handle({ type: 'execute', steps: [{ sql: 'ROLLBACK' }] }, { services, options: { principal: NODE } })
+      .catch(({ code }) => code)
+  expect(await rollBack(`node.id.1${UNCONFIRMED}`)).toBe('SQLITE_BUSY')
+  expect(await rollBack('node.id.1')).toMatchObject({ type: 'execute' })
+})
+
+test('tips - a waiter that gives up along with the holder does not keep the turn', async () => {
+  const { connect, node, options } = await database()
+  const steps = [{ sql: BEGIN, positional: [], named: {} }]
+  const { transaction } = await node.batches.run({ steps }, options)
+  const abort = new AbortController()
+  const waiting = node.batches.run({ steps }, { ...options, signal: abort.signal }).catch(({ code }) => code)
+  expect(await isPending(waiting)).toBe(true)
+  abort.abort()
+  await node.batches.abandon(transaction, options)
+  expect(await waiting).toBe('CALL_ABORTED')
+  const next = connect()
+  expect([await next(BEGIN, LEFT), await next('COMMIT')]).toEqual([[1], 0])
 })
 
 test('tips - a callback that throws "sold out" runs again if the sale has failed', async () => {
@@ -143,11 +184,12 @@ test('tips - a callback that throws "sold out" runs again if the sale has failed
   const sale = await sellInFlight(connect)
   const counts = []
   await node.database.transaction(async (tx) => {
-    counts.push((await tx.query(SELL)).rowsAffected)
+    counts.push((await tx.query(MARK_SOLD_OUT)).rowsAffected)
     sale.fail()
-    if (counts.at(-1) === 0) throw new Error('sold out')
+    if (counts.at(-1) === 1) throw new Error('sold out')
+    await tx.query(SELL)
   }, options)
-  expect([counts, await rows(LEFT)]).toEqual([[0, 1], [[0]]])
+  expect([counts, await rows(LEFT)]).toEqual([[1, 0], [[0]]])
 })
 
 test('tips - a write that slips in before a commit makes its successors start again', async () => {

@@ -105,8 +105,10 @@ async function during(positions: readonly number[], pauses: number, faults: () =
   const stored = () => streamAt(nodes[0]).send('SELECT value FROM tx_lists')
   await expect.poll(stored).toBeDefined()
   for (const script of [lists, bank]) await script.finish(turnOf('last', 0, createPrng(0)))
-  expect(checkListAppend(lists.recorder.history()).anomalies).toEqual([])
-  expect(checkBank(bank.recorder.history(), { initial: INITIAL_BALANCES }).anomalies).toEqual([])
+  expect(checkListAppend(lists.recorder.history())).toMatchObject({ verdict: 'ok' })
+  expect(checkBank(bank.recorder.history(), { initial: INITIAL_BALANCES })).toMatchObject({
+    verdict: 'ok',
+  })
   expect(seen.difference(new Set((await stored()).flat())), 'rows that never committed').toEqual(new Set())
   expect(counts['transaction committed']).toBeGreaterThan(100)
   console.log(counts)

@@ -22,6 +22,8 @@ export type Lease = Pick<WriteLease, 'isHeld' | 'during' | 'release'>
 
 /** A transaction with a turn in its namespace's line (line.ts), which is its lease and its draft in one. */
 export interface LineTransaction extends Lease, Draft {
+  /** Whether its results so far rest on commits that are not known to have taken effect. */
+  readonly isUnconfirmed: boolean
   /** Proposes the commit, and starts the next turn at once. Undefined if the transaction has become a draft. */
   commitInLine(
     entry: NonNullable<DraftOutcome['commit']>,

@@ -12,6 +12,7 @@ import {
   COMMIT_FAILED,
   ROLLED_BACK,
   type TransactionHandle,
+  unconfirmed,
 } from '../../api/index.ts'
 import { DebrosError, type FairSlots } from '../../base/index.ts'
 import { namedRequestId } from '../../cluster/index.ts'
@@ -61,6 +62,8 @@ export class BatchConnection {
   readonly #slots: FairSlots
   /** The open transaction. If it has ended but the caller has not sent ROLLBACK yet, only its handle remains here. */
   #transaction: OpenTransaction | TransactionHandle | undefined
+  /** Whether the transaction was rolled back with unconfirmed results, and its caller has had no error since. */
+  #owesError = false
 
   constructor(backend: BatchBackend, slots: FairSlots, ended?: TransactionHandle) {
     this.#backend = backend
@@ -118,6 +121,7 @@ export class BatchConnection {
   /** Rolls back. Must not be called while another call is running. */
   abort(reason: Pick<StepError, 'code' | 'message'>): void {
     if (this.open === undefined) return
+    this.#owesError = this.open.isUnconfirmed
     this.open.close()
     this.#transaction = abortedHandle(reason)
   }
@@ -132,9 +136,11 @@ export class BatchConnection {
     if (!isMet(step.condition, results, aborted === undefined)) {
       results.push({ kind: 'skipped' })
     } else if (kind === 'rollback') {
-      results.push(ROLLED_BACK)
+      results.push(this.#owesError ? stepErrorOf(unconfirmed()) : ROLLED_BACK)
+      this.#owesError = false
       this.#transaction = undefined
     } else if (aborted !== undefined) {
+      this.#owesError = false
       results.push(stepErrorOf({ ...aborted, details }))
       // A failed COMMIT must leave the connection usable, because Knex returns it to its pool without sending ROLLBACK.
       if (kind === 'commit') this.#transaction = COMMIT_FAILED

@@ -10,6 +10,7 @@ import {
   hasDraft,
   type InTransaction,
   type TransactionHandle,
+  UNCONFIRMED,
 } from '../../api/index.ts'
 import { DebrosError, FairSlots } from '../../base/index.ts'
 import { type CallLimits, callTimeout } from '../../cluster/index.ts'
@@ -160,7 +161,8 @@ export class Coordinator {
   }
 
   #handleOf({ id, position, connection }: Entry): TransactionHandle | undefined {
-    return connection.open ? `${this.#node}.${id}.${position}` : connection.ended
+    if (connection.open === undefined) return connection.ended
+    return `${this.#node}.${id}.${position}${connection.open.isUnconfirmed ? UNCONFIRMED : ''}`
   }
 
   #find(handle: TransactionHandle, caller: BatchCaller) {

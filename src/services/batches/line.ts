@@ -80,12 +80,19 @@ export class Line {
       await this.#catchUp(limits).finally(() => this.#arriving--)
     }
     let waiter: Waiter | undefined
+    let granted: Turn | undefined
     return await withinLimits<Turn>(left(), 'not-applied', (start) => {
-      waiter = { state, start }
+      const grant: Waiter['start'] = (error, turn) => {
+        granted = turn
+        start(error, turn)
+      }
+      waiter = { state, start: grant }
       this.#waiting.add(waiter)
       this.#advance()
     }).catch((error: unknown) => {
       if (waiter) this.#waiting.delete(waiter)
+      // It may have got the turn just after it gave up, as when its process has died along with the one before it.
+      if (granted) this.end(granted)
       throw error
     })
   }

@@ -3,10 +3,11 @@
  * in flight, and continues as a draft.
  *
  * The tip has commits that may yet fail. So a caller gets no row and no outcome that depends on them, until they have
- * taken effect. Counts, and the row of a plain INSERT, are given at once: the commit's digests cover them, and a
+ * taken effect. Counts above zero, and the row of a plain INSERT, are given at once: the commit's digests cover them, and a
  * transaction that ends in another way waits, and fails if they were wrong.
  */
 import { isDeepStrictEqual } from 'node:util'
+import { unconfirmed } from '../../api/index.ts'
 import { timerMs, waitWithin } from '../../base/index.ts'
 import {
   commitRequest,
@@ -75,6 +76,10 @@ export class TipTransaction implements LineTransaction, Draft, Lease {
     return line.isCurrent(turn) && turn.lease.isHeld
   }
 
+  get isUnconfirmed(): boolean {
+    return !this.#isReplayed && this.#lineage.holds(this.#place) !== true
+  }
+
   during<T>(work: () => Promise<T>): Promise<T> {
     return work()
   }
@@ -97,7 +102,7 @@ export class TipTransaction implements LineTransaction, Draft, Lease {
     if (outcome !== undefined) return outcome
     // A conflict in the replay would end the transaction, which a ROLLBACK takes for its success.
     const [first] = steps
-    if (!this.#isReplayed && first && plainRoleOf(first) === 'rollback' && !(await this.#isFounded()))
+    if (this.isUnconfirmed && first && plainRoleOf(first) === 'rollback' && !(await this.#isFounded()))
       return this.#unfounded(1)
     const ran = await (await this.#leave()).run(steps, options)
     this.#isReplayed = true
@@ -143,8 +148,7 @@ export class TipTransaction implements LineTransaction, Draft, Lease {
 
   /** The outcome of a call whose step number `count` has ended the transaction. */
   #unfounded(count: number): DraftOutcome {
-    const reason = 'an earlier transaction, on whose changes its results rest, has not committed as expected'
-    const results = Array(count).fill(stepErrorOf(draftConflict(reason)))
+    const results = Array(count).fill(stepErrorOf(unconfirmed()))
     return { results, state: this.#init.state, isOpen: false }
   }
 
@@ -157,6 +161,7 @@ export class TipTransaction implements LineTransaction, Draft, Lease {
   async #openDraft(): Promise<Draft> {
     const { line, namespace, state, limits } = this.#init
     await line.drain()
+    if (this.#lineage.isReplaced) throw draftConflict('the database was loaded, restored or deleted')
     const draft = await this.#components.sql.draft(namespace, { state, limits, replay: this.#shown })
     if (this.#isClosed) draft.close()
     return draft
@@ -183,7 +188,7 @@ export class TipTransaction implements LineTransaction, Draft, Lease {
 
   async takeLease(): Promise<string | undefined> {
     const { line, turn } = this.#init
-    if (this.#isOnTip) await line.drain()
+    if (!this.#isReplayed && line.isCurrent(turn)) await line.drain()
     if (!this.isHeld) return undefined
     // Nobody else may commit with this id, or their commit would be taken for a retry.
     line.handOver()
@@ -200,6 +205,8 @@ export class TipTransaction implements LineTransaction, Draft, Lease {
 
 /** Whether the result may be given while the commits before it could still fail. */
 function mayShow(tip: Tip, step: BatchStep, result: Extract<StepResult, { kind: 'done' }>): boolean {
+  // That nothing has changed is how apps learn of "sold out", and some never hear of a failed ROLLBACK.
+  if (result.lastInsertId !== undefined && result.rowsAffected === 0) return false
   if (result.columns.length === 0) return true
   if (result.lastInsertId !== undefined) return returnsOwnRow(step)
   const applied = step.wantsRows === false ? undefined : tip.readApplied(step)

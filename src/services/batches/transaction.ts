@@ -129,6 +129,10 @@ export class OpenTransaction {
     return outcome
   }
 
+  get isUnconfirmed(): boolean {
+    return this.#inLine?.isUnconfirmed === true
+  }
+
   get draft(): Draft {
     assert(this.#draft !== undefined, 'the transaction is open')
     return this.#draft

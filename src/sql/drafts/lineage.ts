@@ -7,7 +7,10 @@ export class Lineage {
   readonly #places = new Map<string, number>()
   #applied = 0
   #succeeded = 0
+  #hasFailure = false
   #isBroken = false
+  /** Whether the database was loaded, restored or deleted. */
+  isReplaced = false
   #waiters: { readonly count: number; readonly resolve: (holds: boolean) => void }[] = []
 
   get length(): number {
@@ -33,8 +36,9 @@ export class Lineage {
 
   /** Call this with the leader's response to each commit, in order. An unknown outcome is no success. */
   settled(isSuccess: boolean): void {
-    if (!isSuccess) this.break()
-    else if (!this.#isBroken) this.#succeeded++
+    this.#hasFailure ||= !isSuccess
+    if (this.#hasFailure) this.break()
+    else this.#succeeded++
     this.#wake()
   }
 
@@ -47,7 +51,7 @@ export class Lineage {
   /** Whether the first `count` commits have taken effect as on the tip. Undefined while that is not known. */
   holds(count: number): boolean | undefined {
     if (count <= Math.min(this.#applied, this.#succeeded)) return true
-    return this.#isBroken ? false : undefined
+    return this.#hasFailure || (this.#isBroken && count > this.#applied) ? false : undefined
   }
 
   untilKnown(count: number): Promise<boolean> {

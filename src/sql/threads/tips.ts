@@ -22,8 +22,6 @@ import { Budget, leaveToPool, READ_BUDGET } from './budgeted-reader.ts'
 import type { InlineReads } from './inline-reads.ts'
 import type { ReaderPool } from './reader-pool.ts'
 
-/** Each has its own instance of SQLite. Transactions in further namespaces use drafts. */
-const TIPS_MAX = 8
 const UNFIT_MAX = 256
 const READ_SCHEMA = { sql: 'SELECT 1 FROM sqlite_schema LIMIT 0', positional: [], named: {} }
 const { batch: READ_PLAN } = batchRequest({ steps: [], state: NEW_SESSION })
@@ -57,8 +55,7 @@ export class Tips implements TipPool {
 
   suits(namespace: string): boolean {
     const key = this.#keys.of(namespace)
-    if (key === undefined || this.#unfit.get(key)) return false
-    return this.#open.has(namespace) || this.#open.size < TIPS_MAX
+    return key !== undefined && !this.#unfit.get(key)
   }
 
   of(namespace: string, holder: Holder): Tip {
@@ -145,8 +142,11 @@ export class Tips implements TipPool {
       if (publication.pages !== undefined) pages.apply(publication.pages)
       if (publication.isReset) tip.lineage.break()
     }
-    for (const { namespace, change } of publication.databases)
-      if (change && (change.isWhole || this.#applying === 0)) this.#open.get(namespace)?.tip.lineage.break()
+    for (const { namespace, change } of publication.databases) {
+      const lineage = change && this.#open.get(namespace)?.tip.lineage
+      if (lineage && change.isWhole) lineage.isReplaced = true
+      if (lineage && (change.isWhole || this.#applying === 0)) lineage.break()
+    }
   }
 
   addVersions(versions: Set<number>): void {

@@ -9,8 +9,10 @@ import {
   abortOf,
   COMMIT_FAILED,
   hasDraft,
+  isUnconfirmed,
   ROLLED_BACK,
   type TransactionHandle,
+  unconfirmed,
 } from '../../../api/index.ts'
 import { DebrosError } from '../../../base/index.ts'
 import {
@@ -215,6 +217,7 @@ export class Stream {
       // Keep the transaction if the client has disconnected, because it may retry with the same baton.
       if (!call.options.signal?.aborted) void this.close(call)
       this.state = { session }
+      if (only === 'rollback' && isUnconfirmed(transaction)) throw unconfirmed()
       if (only === 'rollback') return [ROLLED_BACK]
       const error = hranaErrorOf(cause, call.gateway)
       const aborted = hasDraft(transaction) ? abortedHandle(error) : transaction

@@ -255,16 +255,15 @@ test.for([
   },
 )
 
-test('write leases - a holder that watches its lease hears of the first waiter, and keeps it until it hands over', async () => {
+test('write leases - a holder that watches its lease hears of the first waiter, and has time for one more turn', async () => {
   const { leader, follower, events } = cluster()
   const lease = await follower.begin('t')
   void lease.during(forever)
   void lease.untilWanted().then(() => events.push('wanted'))
   await pass(2 * TIMING.leaseMs.contended)
   void leader.write('w')
-  await pass(TIMING.leaseMs.idle)
+  await pass(TIMING.leaseMs.contended)
   expect(events).toEqual(['+t', 'wanted'])
-  lease.release()
-  await pass()
+  await pass(2 * TIMING.leaseMs.idle)
   expect(events).toEqual(['+t', 'wanted', 'w'])
 })

@@ -17,6 +17,7 @@ test.for([
   ['retries', 'ababc+++', [true, true, true, true]],
   ['another order', 'a+cb++', [true, true, false, false]],
   ['another write', 'a+xbc++', [true, true, false, false]],
+  ['another write, and a late response', 'ax+', [true, true, false, false]],
   ['a failure', 'abc+-+', [true, true, false, false]],
 ])('lineage - after %s', ([, events, expected]) => {
   expect(after(events)).toEqual(expected)
