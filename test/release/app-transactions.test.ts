@@ -93,7 +93,6 @@ async function during(positions: readonly number[], pauses: number, faults: () =
     const prng = createPrng(i + 1)
     for (let n = 0; !isOver; n++) {
       const unanswered = counts['transaction failed: NO_RESPONSE']
-      // A client is free again only after a known outcome.
       await (i % 2 ? bank : lists).step(turnOf(`${i}.${n}`, positions[i % positions.length], prng))
       if (counts['transaction failed: NO_RESPONSE'] !== unanswered) await sleep(100)
     }

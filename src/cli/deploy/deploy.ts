@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { READ_ONLY_CODE_LEVEL, SERVED_LEVEL_MIN } from '../../base/index.ts'
 import { newClient } from '../../client/index.ts'
@@ -41,6 +42,10 @@ export async function deployProject(
   // Leave out the static files in development, where the bundler serves them.
   const project = options.dev ? { ...client.project, files: undefined } : client.project
   if (project.migrations === undefined) rejectUnnamedMigrations('.')
+  if (project.migrations && !existsSync(project.migrations))
+    throw deployFailed(
+      `${project.migrations} does not exist. Create the first migration, or correct "migrations" in debros.json`,
+    )
   const code = await codeOf(project)
   // Finds a wrong URL or key, or a frozen node, before the slow packaging and within a read's short time limit.
   const { featureLevel = 0 } = await client.call('list', {})

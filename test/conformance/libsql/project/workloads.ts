@@ -3,7 +3,7 @@ import { createServer } from 'node:http'
 import { json } from 'node:stream/consumers'
 import { createClient } from '@libsql/client'
 
-const client = createClient({ url: process.env.DATABASE_URL })
+const client = createClient({ url: process.env.DATABASE_URL, intMode: 'bigint' })
 const open = new Map()
 const MODES = { BEGIN: 'deferred', 'BEGIN IMMEDIATE': 'write', 'BEGIN TRANSACTION READONLY': 'read' }
 
@@ -14,7 +14,9 @@ async function run({ id, sql, isOpen }) {
     throw Object.assign(new Error('the app has restarted'), { code: 'STREAM_EXPIRED' })
   if (sql in MODES) open.set(id, await client.transaction(MODES[sql]))
   else if (!/^(?:COMMIT|ROLLBACK|close)$/.test(sql))
-    return (await (transaction ?? client).execute(sql)).rows.map((row) => Array.from(row))
+    return (await (transaction ?? client).execute(sql)).rows.map((row) =>
+      Array.from(row, (value) => (typeof value === 'bigint' ? Number(value) : value)),
+    )
   else {
     open.delete(id)
     await transaction?.[sql.toLowerCase()]()
