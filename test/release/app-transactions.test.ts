@@ -115,7 +115,7 @@ async function during(positions: readonly number[], pauses: number, faults: () =
 }
 
 test('transactions of an app - are strictly serializable while apps crash, and holders and leaders are killed', async () => {
-  const counts = await during([0, 1, 2], 0.004, async () => {
+  const counts = await during([0, 1, 2], 0.01, async () => {
     for (const round of [0, 1, 2]) {
       await sleep(3_000)
       await streamAt(nodes[round])
