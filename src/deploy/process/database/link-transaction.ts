@@ -40,6 +40,8 @@ const BEGUN = {
   type: 'ok',
   response: { type: 'batch', result: { step_results: [NOTHING], step_errors: [null] } },
 }
+/** The real transaction takes this text for stored at the node, so it must be one that no app sends. */
+const STAND_IN = '-- debros: has run already'
 let lastNumber = 0
 
 export class LinkTransaction implements Transaction {
@@ -73,7 +75,7 @@ export class LinkTransaction implements Transaction {
       this.#isAtNode = true
       const frame = await called.catch(() => undefined)
       if (frame?.[0] === LINK_FRAME.urgentRows) return this.#init.resultOf(frame)
-      return await (await this.#resume(hadBegun, called)).execute('')
+      return await (await this.#resume(hadBegun, called)).execute(STAND_IN)
     })
   }
 
