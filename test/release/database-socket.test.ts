@@ -185,7 +185,9 @@ test('database socket - generated calls have the same results as over HTTP', asy
   ]
   for (const name of ['esm', 'cjs', 'web', 'prismas', 'kyselys'])
     for (const intMode of [undefined, 'bigint', 'string']) {
-      const calls = [...fc.sample(CALL, 70), ...last]
+      // After the largest rowid, SQLite draws the next at random.
+      const isRepeatable = (call) => !/\(id, c\)[^\]]*9223372036854775807/.test(JSON.stringify(call))
+      const calls = [...fc.sample(CALL.filter(isRepeatable), 70), ...last]
       const outcomes = await ask('/compare', { name, intMode, calls })
       for (const [i, call] of calls.entries())
         for (const path of ['hook', 'fetch'])
