@@ -3,8 +3,8 @@
  * in flight, and continues as a draft.
  *
  * The tip has commits that may yet fail. So a caller gets no row and no outcome that depends on them, until they have
- * taken effect. Counts above zero, and the row of a plain INSERT, are given at once: the commit's digests cover them, and a
- * transaction that ends in another way waits, and fails if they were wrong.
+ * taken effect. Counts above zero, and the row of a plain INSERT, are given at once: the commit's digests cover them,
+ * and a transaction that ends in another way waits, and fails if they were wrong.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { unconfirmed } from '../../api/index.ts'
@@ -29,7 +29,7 @@ import type { BackendComponents } from './components.ts'
 import { stepErrorOf } from './connection.ts'
 import type { Line, Turn } from './line.ts'
 
-/** How long a result waits for earlier commits. Less than a request may take, whose failure would hide the conflict. */
+/** How long a result waits for earlier commits. */
 const WAIT = { timeoutMs: 5_000 }
 
 interface TipTransactionInit extends DraftInit {
