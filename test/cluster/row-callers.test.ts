@@ -202,7 +202,12 @@ test.each(routes.flatMap(({ methods, ...route }) => methods.map((method) => ({ .
 )
 
 test.each([...CALLS.keys()])('row callers - the console: %s', async (name) => {
-  const body = { 'end-statement': { id: 1 }, transaction: { statements: [SQL] } }[name] ?? CALL_BODY
+  const body =
+    {
+      'end-statement': { id: 1 },
+      'key-delete-if': { ...CALL_BODY, revision: 1 },
+      transaction: { statements: [SQL] },
+    }[name] ?? CALL_BODY
   const { status, text } = await knock(`${node.apiUrl}/console/api/${name}`, 'POST', body)
   judge(name, status === 403 || /that you may change/.test(text), text)
 })

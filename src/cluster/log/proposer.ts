@@ -66,6 +66,8 @@ export interface LeaderHandler<Write, Result> {
   readonly cost?: (write: Write) => Cost | undefined
   /** The namespace whose write lease the request waits for. Undefined if it changes no database. */
   readonly leased?: (write: Write) => string | undefined
+  /** Whether members may use {@link Proposer.submitInOrder}. @default false */
+  readonly mayBeOrdered?: boolean
   readonly encode: (write: Write, head: WriteHead) => Uint8Array
   /** Validates a forwarded request, and checks its caller again. */
   readonly receive: (bytes: Uint8Array) => Promise<{ readonly write: Write; readonly head: WriteHead }>
@@ -124,7 +126,7 @@ export class Proposer<Write, Result> {
     this.#components = components
     this.#kind = kind
     components.rpc.handle(kind.method, 'member', (bytes, { signal }) => this.#serve(bytes, signal))
-    if (kind.leased === undefined) return
+    if (!kind.mayBeOrdered) return
     components.rpc.handle(`${kind.method}/ordered`, 'member', async (bytes, { signal }) => {
       const { leaseId, requests } = OrderedRequests.decode(bytes)
       const serve = (request: Uint8Array, log: Log) =>

@@ -75,6 +75,7 @@ interface SqlLeaderInit {
 
 export class SqlLeader implements LeaderHandler<LeaderRequest, DatabaseResponse> {
   readonly method = 'db/request'
+  readonly mayBeOrdered = true
   readonly decodeResult = responseFromWire
   readonly #components: SqlLeaderComponents
   readonly #init: SqlLeaderInit
