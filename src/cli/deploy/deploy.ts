@@ -42,10 +42,6 @@ export async function deployProject(
   // Leave out the static files in development, where the bundler serves them.
   const project = options.dev ? { ...client.project, files: undefined } : client.project
   if (project.migrations === undefined) rejectUnnamedMigrations('.')
-  if (project.migrations && !existsSync(project.migrations))
-    throw deployFailed(
-      `${project.migrations} does not exist. Create the first migration, or correct "migrations" in debros.json`,
-    )
   const code = await codeOf(project)
   // Finds a wrong URL or key, or a frozen node, before the slow packaging and within a read's short time limit.
   const { featureLevel = 0 } = await client.call('list', {})
@@ -58,6 +54,10 @@ export async function deployProject(
   if (!isReadOnly && code.worker !== undefined)
     throw deployFailed(
       'a worker needs a finalized upgrade: run "debros cluster finalize". Nothing was changed',
+    )
+  if (project.migrations && !existsSync(project.migrations))
+    throw deployFailed(
+      `${project.migrations} does not exist. Create the first migration, or correct "migrations" in debros.json`,
     )
   const { manifest, chunks, notes, nativeModules } = await packageOf(project, code, isReadOnly)
   const platforms = nativeModules.length > 0 ? (await client.call('platforms', {})).platforms : []
