@@ -169,6 +169,26 @@ function* linkProbes(link: DatabaseLink) {
       exchange.add((await link.call(LINK_FRAME.statement, JSON.stringify([sql, []])))[2])
     yield [`socket statement, ${name}`, ask]
   }
+  const calls = {
+    'a new transaction': [undefined, ['write', [READ, []]]],
+    'a write in an open transaction': [
+      'SELECT 1',
+      ['run', ['DELETE FROM secrets RETURNING *', []]],
+      ['commit'],
+    ],
+    COMMIT: ['DELETE FROM secrets', ['commit']],
+  }
+  for (const [number, [name, [first, ...rest]]] of Object.entries(calls).entries()) {
+    const ask = async (exchange: Exchange) => {
+      const send = async (call) =>
+        exchange.add((await link.call(LINK_FRAME.transaction, JSON.stringify([number, ...call])))[2])
+      if (first) await send(['write', [first, []]])
+      exchange.opened()
+      await exchange.later
+      for (const call of [...rest, ['close']]) await send(call)
+    }
+    yield [`socket transaction, ${name}`, ask]
+  }
   yield* transactionProbes('socket pipeline', async (body) =>
     (await link.call(LINK_FRAME.pipeline, body))[2].slice(3),
   )
