@@ -8,8 +8,8 @@ const MILD = ['delay', 'transfer'] as const
 
 test('simulation - interactive transactions are strictly serializable', { tags: 'ci' }, async () => {
   const happened = new Set<string>()
-  for (let seed = 1; seed <= 3; seed++) {
-    const report = await new World({ seed, ...INIT, ...(seed < 3 && { faults: MILD }) }).run()
+  for (let seed = 1; seed <= 7; seed++) {
+    const report = await new World({ seed, ...INIT, ...(seed !== 3 && { faults: MILD }) }).run()
     expect(report.undecided).toBe(0)
     for (const what of Object.keys(report.happened)) happened.add(what)
   }
