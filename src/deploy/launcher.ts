@@ -5,7 +5,7 @@ import { promisify } from 'node:util'
 import { errorMessage } from '../base/index.ts'
 import { deployFailed } from './format/index.ts'
 
-/** Replaces itself with the program that follows. That stays root. */
+/** Replaces itself with the program that follows. The user stays root. */
 const SETPRIV = '/usr/bin/setpriv'
 const FLAGS = ['--bounding-set=-dac_override', '--inh-caps=-dac_override', '--']
 

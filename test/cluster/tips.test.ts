@@ -11,6 +11,7 @@ import { Stream } from '../../src/server/gateway/hrana/stream.ts'
 import { expired } from '../../src/services/batches/coordinator.ts'
 import { SqlService } from '../../src/services/sql/database-service.ts'
 import { NEW_SESSION } from '../../src/sql/portable/index.ts'
+import { Budget } from '../../src/sql/threads/budgeted-reader.ts'
 import { DraftPool } from '../../src/sql/threads/draft-pool.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { runs } from '../runs.ts'
@@ -217,6 +218,24 @@ test('tips - a transaction sees a write that was acknowledged before its BEGIN, 
   const reading = second(BEGIN, LEFT)
   await first('ROLLBACK')
   expect([await reading, await second('COMMIT')]).toEqual([[10], 0])
+})
+
+test('tips - a page that has moved to the disk sends a transaction to a draft', async () => {
+  const { node, options, rows } = await database()
+  const add = (tx) => tx.query('UPDATE stock SET n = n + 1 WHERE id = 1')
+  const evict = () =>
+    vi.spyOn(Budget.prototype, 'read').mockImplementation(() => {
+      throw new Error('the read has exceeded its budget')
+    })
+  const waited = Promise.withResolvers()
+  const first = node.database.transaction(async (tx) => {
+    await add(tx)
+    waited.resolve(node.database.transaction(add, options))
+    await sleep(150)
+    evict()
+  }, options)
+  await Promise.all([first, waited.promise])
+  expect(await rows(LEFT)).toEqual([[3]])
 })
 
 test('tips - nodes and single writes take turns, with no conflict', async () => {
