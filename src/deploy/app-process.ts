@@ -209,11 +209,11 @@ export class AppProcess {
     }, errorMessage)
     if (typeof status === 'number' && status < 500) return status
     const problem = typeof status === 'number' ? `status ${status}` : `no response (${status})`
-    throw deployFailed(
-      withAdvice(
-        `the health check ("health" in debros.json), GET ${url}, got ${problem}${await this.lastOutput()}`,
-      ),
-    )
+    const error = `the health check ("health" in debros.json), GET ${url}, got ${problem}${await this.lastOutput()}`
+    const advised = withAdvice(error)
+    // Some apps print nothing when their database's file cannot be created.
+    const mayWrite = advised === error && this.#code.scratch !== undefined && typeof status === 'number'
+    throw deployFailed(mayWrite ? `${error}\nDoes the app keep data in a file? ${READ_ONLY_ADVICE}` : advised)
   }
 
   /** The last lines, each after a newline. */

@@ -193,6 +193,7 @@ test('read-only code - a write fails at once, and is explained', WITH_PEBBLE, as
     /^exit 1.*does not last/s,
   )
 
+  expect(await deploy('process.env.HOME_STATUS = 500')).toMatch(/^exit 1.*status 500.*keep data in a file/s)
   expect(await deploy('process.env.HOME_STATUS = 400')).toMatch(/^exit 1.*has status 400.*"health"/s)
   expect(await deploy('process.env.HOME_STATUS = 400', { files: 'public' })).toMatch(
     /^exit 1.*has status 400/s,
