@@ -39,6 +39,7 @@ for (const rows of SIZES) {
     'import',
     url,
     '--as=real',
+    '--as=iso8601-us',
     '--api',
     `${cluster.nodes[0]?.url}`,
   ]

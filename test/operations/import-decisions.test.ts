@@ -61,7 +61,34 @@ async function source(name, sql, files = {}) {
   }
 }
 
+const SESSIONS = `CREATE TABLE sessions (id int PRIMARY KEY, expires timestamptz CHECK (expires > '2020-01-01 10:00+00'));
+  INSERT INTO sessions VALUES (1, now() - interval '5 seconds'), (2, now() + interval '1 hour')`
+const VALID = 'SELECT id FROM sessions WHERE expires > current_timestamp'
+
+test("an app's CURRENT_TIMESTAMP stops the import, unless its times have that form", async () => {
+  const { load, query } = await source('clock', SESSIONS, {
+    'package.json': '{}',
+    'migrations/1.sql': 'CREATE TABLE sessions (id INTEGER PRIMARY KEY, expires TEXT CHECK (expires > 0))',
+    'src/auth.js': `\nconst valid = '${VALID}'`,
+    'node_modules/other/index.js': `'${VALID}'`,
+  })
+  const stopped = await load('--migrations migrations --as iso8601-us')
+  expect(stopped).toMatch(/^exit 1.*--allow current-timestamp:\n {2}src.auth.js:2: .* iso8601-us/s)
+  expect(stopped).not.toContain('node_modules')
+  expect(await load('--migrations migrations --as datetime-us')).toMatch(/^exit 0/)
+  expect(await query(VALID)).toEqual([[2]])
+})
+
 describe('a plain copy', () => {
+  test('stops until times have a form, and then no expired session is valid', async () => {
+    const { load, query } = await source('sessions', SESSIONS)
+    expect(await load()).toMatch(/^exit 1.*sessions.expires: timestamp.*datetime-us +for CURRENT_TIMESTAMP/s)
+    expect(await load('--as datetime-us')).toMatch(/^exit 0/)
+    expect(await query(VALID)).toEqual([[2]])
+    await expect(query("INSERT INTO sessions VALUES (3, '2020-01-01 09:00:00')")).rejects.toThrow('CHECK')
+    await query("INSERT INTO sessions VALUES (3, '2020-01-01 11:00:00')")
+  })
+
   test('stops until decimals have a form, and then keeps constraints and all rows', async () => {
     const { load, query } = await source(
       'accounts',
@@ -70,18 +97,24 @@ describe('a plain copy', () => {
     expect(await load()).toMatch(
       /^exit 1.*accounts.balance: .*minor-units, integer, real, text\n.*accounts.rate: /s,
     )
-    expect(await load('--as minor-units')).toMatch(/^exit 1.*accounts.rate: 1 value has too many digits/s)
-    expect(await load('--as real')).toMatch(
+    expect(await load('--as iso8601-us --as minor-units')).toMatch(
+      /^exit 1.*accounts.rate: 1 value has too many digits/s,
+    )
+    expect(await load('--as iso8601-us --as real')).toMatch(
       /^exit 1.*--allow rounding:\n {2}accounts.rate: 1 value has more digits/s,
     )
-    expect(await load('--as real --as accounts.balanse=text')).toMatch(/^exit 1.*accounts.balanse/s)
-    const json = await load('--as real --json')
+    expect(await load('--as iso8601-us --as real --as accounts.balanse=text')).toMatch(
+      /^exit 1.*accounts.balanse/s,
+    )
+    const json = await load('--as iso8601-us --as real --json')
     expect(JSON.parse(/\{.*\}/s.exec(json)[0]).findings).toMatchObject([
       { check: 'rounding', allowed: false },
     ])
     expect(await query('SELECT * FROM sqlite_schema')).toEqual([])
 
-    expect(await load('--as accounts.balance=minor-units --as accounts.rate=text')).toMatch(/^exit 0/)
+    expect(await load('--as iso8601-us --as accounts.balance=minor-units --as accounts.rate=text')).toMatch(
+      /^exit 0/,
+    )
     expect(await query('SELECT balance, rate FROM accounts')).toEqual([
       [30, '9.5000000000'],
       [500, '1000000000.1234567891'],
@@ -161,7 +194,7 @@ describe('a plain copy', () => {
     for (const values of fc.sample(row, { numRuns: 300, seed: 1 }))
       await postgres.query(`INSERT INTO t VALUES (${values.map((_, at) => `$${at + 1}`)})`, values)
     // The checksums compare what SQLite computes with what PostgreSQL has.
-    expect(await load('--as minor-units')).toMatch(/^exit 0.*checksums match/s)
+    expect(await load('--as minor-units --as iso8601-us')).toMatch(/^exit 0.*checksums match/s)
     expect(await query("SELECT count(*) FROM pragma_table_xinfo('t') WHERE hidden")).toEqual([
       [generated.length],
     ])

@@ -70,7 +70,7 @@ describe('import from PostgreSQL', () => {
 
   test('no value changes silently', async () => {
     const { url } = await database('types', fixture('types.sql'))
-    const forms = '--as real --as numbers.whole=integer --as numbers.long=text'
+    const forms = '--as real --as iso8601-us --as numbers.whole=integer --as numbers.long=text'
     expect(await debros(`import ${url} --namespace types ${forms}`)).toMatch(
       /^exit 1(?=.*allow changed-values)(?=.*allow lost-constraints).*Nothing was imported/s,
     )
@@ -159,7 +159,7 @@ describe('import from PostgreSQL', () => {
 
   test('a Supabase project answers the same, and keeps its keys', async () => {
     const { url: source, client } = await database('shop', fixture('shop.sql'))
-    const url = `${source} --as real --allow lost-constraints`
+    const url = `${source} --as real --as iso8601-us --allow lost-constraints`
     const query = queriesOf('shop')
     const plan = await debros(`import ${url} --namespace shop --dry-run`)
     expect(plan).toMatch(

@@ -23,7 +23,7 @@ A file's rows are added to a table, which is created if need be. Either way, all
 Examples:
   $ debros import postgres://user@host/shop --dry-run
   $ debros import postgres://user@host/shop --namespace shop
-  $ debros import postgres://user@host/shop --namespace shop --as orders.total=minor-units --allow lost-fractions
+  $ debros import postgres://user@host/shop --namespace shop --as datetime-us --as orders.total=minor-units
   $ debros import postgres://user@host/shop --namespace shop --schema public --schema billing --exclude audit_log
   $ debros import orders.ndjson --table orders
 `

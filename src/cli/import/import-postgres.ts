@@ -19,9 +19,11 @@ import { type BackupCall, checkEmpty } from '../backup/backup-call.ts'
 import { loadFile } from '../backup/load-file.ts'
 import { succeeded } from '../http/responses.ts'
 import { formatCount, type Io, prettyJson } from '../io.ts'
+import { projectFolder } from '../project-folder.ts'
 import { visible } from '../terminal/display.ts'
 import { formatBytes, progressBar } from '../terminal/progress.ts'
 import { type AppProject, buildAppSchema, findApp, needsSchema } from './app-project.ts'
+import { clockUses } from './clock-uses.ts'
 import type { PostgresOptions } from './postgres-options.ts'
 import { describeObstacles, describePlan, planAsJson, saveLeftBehind } from './postgres-report.ts'
 
@@ -124,7 +126,9 @@ async function build(
   const app =
     project && (await buildAppSchema(project, { builder, signal, scratch: dirname(path), warn: io.error }))
   showProgress?.('reading the schema, and surveying the values')
-  const plan = await planPostgresImport(source, { ...job, app }).finally(() => showProgress?.(''))
+  const planned = await planPostgresImport(source, { ...job, app }).finally(() => showProgress?.(''))
+  const uses = project ? clockUses(projectFolder('package.json') ?? '.', planned) : []
+  const plan = { ...planned, obstacles: [...planned.obstacles, ...uses] }
   const into = project ? `, into the schema of ${project.folder}` : ''
   if (!job.json)
     io.out(

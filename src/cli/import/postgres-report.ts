@@ -19,8 +19,15 @@ const REMEDIES: Readonly<Record<Obstacle['check'], string>> = {
   'lost-fractions': 'These times would be truncated',
   rounding: 'These numbers would be rounded',
   'changed-values': 'These values would change, or compare differently',
+  'current-timestamp':
+    "These lines use CURRENT_TIMESTAMP, which is a text like '2026-03-01 04:30:00' in SQLite, and would compare wrongly. Pass the time as a parameter instead",
   'unfilled-indexes': 'These virtual tables would lack the imported rows',
 }
+
+const ABOUT_TIMES = `A time compares correctly only with times of its own form, so choose the one that your code uses:
+  datetime-us   for CURRENT_TIMESTAMP and texts like '2026-03-01 04:30:00'
+  iso8601-us    for texts like '2026-03-01T04:30:00Z', as from toISOString()
+  unixepoch-ms  for Date.now(), or a Date that is passed to @libsql/client`
 
 export function describeObstacles(obstacles: readonly Obstacle[], hasApp: boolean): string {
   const groups = [...Map.groupBy(obstacles, ({ check }) => check)].map(([check, all]) => {
@@ -30,8 +37,11 @@ export function describeObstacles(obstacles: readonly Obstacle[], hasApp: boolea
       '\n',
     )
   })
+  const times = obstacles.some(({ check, message }) => check === 'no-form' && message.startsWith('timestamp'))
   const other = hasApp ? ["You can also change the app's schema, or ignore it with --plain."] : []
-  return ['the import needs your decision.', ...groups, ...other].join('\n\n')
+  return ['the import needs your decision.', ...groups, ...(times ? [ABOUT_TIMES] : []), ...other].join(
+    '\n\n',
+  )
 }
 
 function notesOf({

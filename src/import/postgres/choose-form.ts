@@ -41,8 +41,10 @@ export function withForm(column: SourceColumn, { named, general, target }: Colum
   if (named !== undefined && own === undefined)
     throw importFailed(`${named} does not fit ${column.name}, which is ${column.declared}. ${advice(column)}`)
   const app = target && appFormOf(column, target, target.tool)
-  const usual = app ? formMapping(app.form ?? '', column) : plainMapping(column)
-  const isOpen = usual === undefined || (app ? app.isDefault : column.base.startsWith('timestamp'))
+  // A time compares correctly only with times of its own form, and a plain copy cannot know the app's.
+  const plain = column.base.startsWith('timestamp') ? undefined : plainMapping(column)
+  const usual = app ? formMapping(app.form ?? '', column) : plain
+  const isOpen = usual === undefined || app?.isDefault
   const generals = general.map((name) =>
     isNumeric(column) ? formMapping(name, column) : timeForm(name, column),
   )

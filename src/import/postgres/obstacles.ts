@@ -9,6 +9,7 @@ export const LOSSES = [
   'rounding',
   'changed-values',
   'unfilled-indexes',
+  'current-timestamp',
 ] as const
 
 export type Loss = (typeof LOSSES)[number]
@@ -16,7 +17,7 @@ export type Loss = (typeof LOSSES)[number]
 export interface Obstacle {
   /** A column without a form needs `--as`, and a table that the app's schema lacks needs `--exclude`. */
   readonly check: Loss | 'no-form' | 'lost-tables'
-  /** A table, column, constraint or index. */
+  /** A table, column, constraint, index, or line of the app's code. */
   readonly subject: string
   readonly message: string
 }

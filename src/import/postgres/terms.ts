@@ -9,6 +9,8 @@ export interface Term {
   readonly scale?: number | undefined
   /** The form of a time. */
   readonly form?: string | undefined
+  /** A constant time, in the form `datetime-us`. */
+  readonly asDatetime?: string | undefined
   /** Whether it is `numeric` in PostgreSQL, and so prints with its own number of decimals. */
   readonly isDecimal?: boolean | undefined
   /** A real that stands for another type, so that arithmetic on it would differ. */
@@ -33,8 +35,10 @@ export function constant(text: string, type: string): Term {
   if (type === 'uuid' || type.includes('.')) return { sql, kind: 'label' }
   if (type === 'date' && /^\d{4}-\d\d-\d\d$/.test(text)) return { sql, kind: 'time', form: 'date' }
   const [, day, clock, micros = ''] = /^(\d{4}-\d\d-\d\d) ([\d:]{8})(?:\.(\d+))?(?:\+00)?$/.exec(text) ?? []
-  if (type.startsWith('timestamp') && day)
-    return { sql: `'${day}T${clock}.${micros.padEnd(6, '0')}Z'`, kind: 'time', form: 'iso8601-us' }
+  if (type.startsWith('timestamp') && day) {
+    const time = `${clock}.${micros.padEnd(6, '0')}`
+    return { sql: `'${day}T${time}Z'`, kind: 'time', form: 'iso8601-us', asDatetime: `'${day} ${time}'` }
+  }
   const [, whole, fraction = ''] = /^(-?\d+)(?:\.(\d*?)0*)?$/.exec(text) ?? []
   if (whole === undefined || whole.length + fraction.length > DIGITS_MAX) return untranslatable()
   if (type === 'float8') return { sql: `CAST(${text} AS REAL)`, kind: 'real', literal: text }
@@ -61,7 +65,14 @@ export function rescaled(term: Term, scale: number): Term {
 }
 
 /** Brings terms that are to be compared, added or chosen among to one unit. */
-export function unify(terms: readonly Term[]): Term[] {
+export function unify(given: readonly Term[]): Term[] {
+  const form = 'datetime-us'
+  const terms = given.map(
+    (term): Term =>
+      term.asDatetime && given.some((other) => other.form === form)
+        ? { sql: term.asDatetime, kind: 'time', form }
+        : term,
+  )
   const known = terms.filter(({ kind }) => kind !== 'null')
   // PostgreSQL widens a `real`, so its 0.1 exceeds the constant 0.1. The copy holds 0.1 itself.
   const isInexact = ({ literal }: Term): boolean => Math.fround(Number(literal ?? 0)) !== Number(literal ?? 0)
