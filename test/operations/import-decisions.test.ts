@@ -62,27 +62,49 @@ async function source(name, sql, files = {}) {
 }
 
 const SESSIONS = `CREATE TABLE sessions (id int PRIMARY KEY, expires timestamptz CHECK (expires > '2020-01-01 10:00+00'));
-  INSERT INTO sessions VALUES (1, now() - interval '5 seconds'), (2, now() + interval '1 hour')`
+  INSERT INTO sessions VALUES (1, localtimestamp(0) - interval '5 seconds'), (2, localtimestamp(0) + interval '1 hour')`
 const VALID = 'SELECT id FROM sessions WHERE expires > current_timestamp'
 
 test("an app's CURRENT_TIMESTAMP stops the import, unless its times have that form", async () => {
   const { load, query } = await source('clock', SESSIONS, {
     'package.json': '{}',
-    'migrations/1.sql': 'CREATE TABLE sessions (id INTEGER PRIMARY KEY, expires TEXT CHECK (expires > 0))',
+    'migrations/1.sql': `CREATE TABLE sessions (id INTEGER PRIMARY KEY, expires TEXT CHECK (expires > 0)); CREATE VIEW valid AS ${VALID}`,
+    'src/.server/at.sql': "SELECT datetime('now')",
     'src/auth.js': `\nconst valid = '${VALID}'`,
     'node_modules/other/index.js': `'${VALID}'`,
   })
   const stopped = await load('--migrations migrations --as iso8601-us')
-  expect(stopped).toMatch(/^exit 1.*--allow current-timestamp:\n {2}src.auth.js:2: .* iso8601-us/s)
-  expect(stopped).not.toContain('node_modules')
+  expect(stopped).toMatch(
+    /^exit 1.*--allow time-forms:.*the view valid.*src.auth.js:2: uses current_t.* iso8601-us/s,
+  )
+  expect([stopped.includes('at.sql:1'), stopped.includes('node_modules')]).toEqual([true, false])
+  expect(await load('--plain --as unixepoch-ms')).toMatch(/^exit 1.*src.auth.js:2/s)
   expect(await load('--migrations migrations --as datetime-us')).toMatch(/^exit 0/)
   expect(await query(VALID)).toEqual([[2]])
 })
 
+test("an app's toISOString() stops the import of times without a T", async () => {
+  const { load } = await source('iso', SESSIONS, { 'package.json': '{}', 'a.js': 'new Date().toISOString()' })
+  expect(await load('--as datetime-us')).toMatch(/^exit 1.*a.js:1: uses toISOString/s)
+  expect(await load('--as iso8601-us')).toMatch(/^exit 0/)
+})
+
 describe('a plain copy', () => {
+  test.for([
+    ['unixepoch', '1577872800', '1577872801'],
+    ['unixepoch-ms', '1577872800000', '1577872800001'],
+    ['iso8601-z', "'2020-01-01T10:00:00.000Z'", "'2020-01-01T10:00:00.001Z'"],
+    ['datetime', "'2020-01-01 10:00:00'", "'2020-01-01 10:00:01'"],
+  ])('carries a constant time into %s', async ([form, last, first]) => {
+    const { load, query } = await source(`in_${form.replace('-', '_')}`, SESSIONS)
+    expect(await load(`--as ${form}`)).toMatch(/^exit 0/)
+    await expect(query(`INSERT INTO sessions VALUES (3, ${last})`)).rejects.toThrow('CHECK')
+    await query(`INSERT INTO sessions VALUES (3, ${first})`)
+  })
+
   test('stops until times have a form, and then no expired session is valid', async () => {
     const { load, query } = await source('sessions', SESSIONS)
-    expect(await load()).toMatch(/^exit 1.*sessions.expires: timestamp.*datetime-us +for CURRENT_TIMESTAMP/s)
+    expect(await load()).toMatch(/^exit 1.*sessions.expires: timestamp.*datetime-us .*for CURRENT_TIMESTAMP/s)
     expect(await load('--as datetime-us')).toMatch(/^exit 0/)
     expect(await query(VALID)).toEqual([[2]])
     await expect(query("INSERT INTO sessions VALUES (3, '2020-01-01 09:00:00')")).rejects.toThrow('CHECK')

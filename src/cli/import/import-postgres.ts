@@ -19,7 +19,6 @@ import { type BackupCall, checkEmpty } from '../backup/backup-call.ts'
 import { loadFile } from '../backup/load-file.ts'
 import { succeeded } from '../http/responses.ts'
 import { formatCount, type Io, prettyJson } from '../io.ts'
-import { projectFolder } from '../project-folder.ts'
 import { visible } from '../terminal/display.ts'
 import { formatBytes, progressBar } from '../terminal/progress.ts'
 import { type AppProject, buildAppSchema, findApp, needsSchema } from './app-project.ts'
@@ -127,7 +126,7 @@ async function build(
     project && (await buildAppSchema(project, { builder, signal, scratch: dirname(path), warn: io.error }))
   showProgress?.('reading the schema, and surveying the values')
   const planned = await planPostgresImport(source, { ...job, app }).finally(() => showProgress?.(''))
-  const uses = project ? clockUses(projectFolder('package.json') ?? '.', planned) : []
+  const uses = clockUses(planned, project, builder)
   const plan = { ...planned, obstacles: [...planned.obstacles, ...uses] }
   const into = project ? `, into the schema of ${project.folder}` : ''
   if (!job.json)

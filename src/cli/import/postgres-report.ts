@@ -19,15 +19,15 @@ const REMEDIES: Readonly<Record<Obstacle['check'], string>> = {
   'lost-fractions': 'These times would be truncated',
   rounding: 'These numbers would be rounded',
   'changed-values': 'These values would change, or compare differently',
-  'current-timestamp':
-    "These lines use CURRENT_TIMESTAMP, which is a text like '2026-03-01 04:30:00' in SQLite, and would compare wrongly. Pass the time as a parameter instead",
+  'time-forms':
+    'These lines make times of another form, which SQLite may compare wrongly. Make them use the imported form, or choose theirs with --as',
   'unfilled-indexes': 'These virtual tables would lack the imported rows',
 }
 
-const ABOUT_TIMES = `A time compares correctly only with times of its own form, so choose the one that your code uses:
-  datetime-us   for CURRENT_TIMESTAMP and texts like '2026-03-01 04:30:00'
-  iso8601-us    for texts like '2026-03-01T04:30:00Z', as from toISOString()
-  unixepoch-ms  for Date.now(), or a Date that is passed to @libsql/client`
+const ABOUT_TIMES = `A time compares correctly only with times of its own form. Let your code use one form, and choose that:
+  datetime-us   2026-03-01 04:30:00.000000, for CURRENT_TIMESTAMP. For equality with whole seconds, take datetime
+  iso8601-us    2026-03-01T04:30:00.000000Z, for toISOString(). For equality with that, take iso8601-z
+  unixepoch-ms  1772339400000, for Date.now(), or a Date that is passed to @libsql/client`
 
 export function describeObstacles(obstacles: readonly Obstacle[], hasApp: boolean): string {
   const groups = [...Map.groupBy(obstacles, ({ check }) => check)].map(([check, all]) => {
@@ -37,7 +37,10 @@ export function describeObstacles(obstacles: readonly Obstacle[], hasApp: boolea
       '\n',
     )
   })
-  const times = obstacles.some(({ check, message }) => check === 'no-form' && message.startsWith('timestamp'))
+  const times = obstacles.some(
+    ({ check, message }) =>
+      check === 'time-forms' || (check === 'no-form' && message.startsWith('timestamp')),
+  )
   const other = hasApp ? ["You can also change the app's schema, or ignore it with --plain."] : []
   return ['the import needs your decision.', ...groups, ...(times ? [ABOUT_TIMES] : []), ...other].join(
     '\n\n',

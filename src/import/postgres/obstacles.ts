@@ -9,7 +9,7 @@ export const LOSSES = [
   'rounding',
   'changed-values',
   'unfilled-indexes',
-  'current-timestamp',
+  'time-forms',
 ] as const
 
 export type Loss = (typeof LOSSES)[number]

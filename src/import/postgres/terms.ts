@@ -9,8 +9,8 @@ export interface Term {
   readonly scale?: number | undefined
   /** The form of a time. */
   readonly form?: string | undefined
-  /** A constant time, in the form `datetime-us`. */
-  readonly asDatetime?: string | undefined
+  /** A constant time, in each form that holds it exactly. */
+  readonly inForms?: Readonly<Record<string, string>> | undefined
   /** Whether it is `numeric` in PostgreSQL, and so prints with its own number of decimals. */
   readonly isDecimal?: boolean | undefined
   /** A real that stands for another type, so that arithmetic on it would differ. */
@@ -35,10 +35,7 @@ export function constant(text: string, type: string): Term {
   if (type === 'uuid' || type.includes('.')) return { sql, kind: 'label' }
   if (type === 'date' && /^\d{4}-\d\d-\d\d$/.test(text)) return { sql, kind: 'time', form: 'date' }
   const [, day, clock, micros = ''] = /^(\d{4}-\d\d-\d\d) ([\d:]{8})(?:\.(\d+))?(?:\+00)?$/.exec(text) ?? []
-  if (type.startsWith('timestamp') && day) {
-    const time = `${clock}.${micros.padEnd(6, '0')}`
-    return { sql: `'${day}T${time}Z'`, kind: 'time', form: 'iso8601-us', asDatetime: `'${day} ${time}'` }
-  }
+  if (type.startsWith('timestamp') && day) return timeConstant(day, `${clock}`, micros.padEnd(6, '0'))
   const [, whole, fraction = ''] = /^(-?\d+)(?:\.(\d*?)0*)?$/.exec(text) ?? []
   if (whole === undefined || whole.length + fraction.length > DIGITS_MAX) return untranslatable()
   if (type === 'float8') return { sql: `CAST(${text} AS REAL)`, kind: 'real', literal: text }
@@ -51,6 +48,22 @@ export function constant(text: string, type: string): Term {
     literal: text,
     isDecimal,
   }
+}
+
+function timeConstant(day: string, clock: string, micros: string): Term {
+  const [iso, ms] = [`${day}T${clock}`, micros.slice(0, 3)]
+  const epochMs = Date.parse(`${iso}.${ms}Z`)
+  const sql = `'${iso}.${micros}Z'`
+  const inForms = {
+    'datetime-us': `'${day} ${clock}.${micros}'`,
+    ...(micros.endsWith('000') && {
+      iso8601: `'${iso}.${ms}+00:00'`,
+      'iso8601-z': `'${iso}.${ms}Z'`,
+      'unixepoch-ms': `${epochMs}`,
+    }),
+    ...(Number(micros) === 0 && { datetime: `'${day} ${clock}'`, unixepoch: `${epochMs / 1_000}` }),
+  }
+  return { sql, kind: 'time', form: 'iso8601-us', inForms }
 }
 
 /** Rounds half away from zero, as PostgreSQL does. */
@@ -66,13 +79,11 @@ export function rescaled(term: Term, scale: number): Term {
 
 /** Brings terms that are to be compared, added or chosen among to one unit. */
 export function unify(given: readonly Term[]): Term[] {
-  const form = 'datetime-us'
-  const terms = given.map(
-    (term): Term =>
-      term.asDatetime && given.some((other) => other.form === form)
-        ? { sql: term.asDatetime, kind: 'time', form }
-        : term,
-  )
+  const form = given.find(({ kind, inForms }) => kind === 'time' && !inForms)?.form ?? ''
+  const terms = given.map((term): Term => {
+    const sql = term.inForms?.[form]
+    return sql === undefined ? term : { sql, kind: 'time', form }
+  })
   const known = terms.filter(({ kind }) => kind !== 'null')
   // PostgreSQL widens a `real`, so its 0.1 exceeds the constant 0.1. The copy holds 0.1 itself.
   const isInexact = ({ literal }: Term): boolean => Math.fround(Number(literal ?? 0)) !== Number(literal ?? 0)

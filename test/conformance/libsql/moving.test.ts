@@ -63,6 +63,7 @@ describe('moving an app', { tags: 'release', timeout: TIMEOUT_MS }, () => {
         if (orm === 'prisma') renameSync(join(folder, 'schema.prisma'), schema)
       }
       mkdirSync(folder)
+      writeFileSync(join(folder, 'package.json'), '{ "type": "module" }')
       return { folder, sh, edit, rewrite }
     }
     const [stays, moves] = [copy('stays'), copy('moves')]
