@@ -1,5 +1,7 @@
 /** Transactions that start before the earlier ones have committed. The tests hold and fail those commits. */
 import { DatabaseSync } from 'node:sqlite'
+import { Readable } from 'node:stream'
+import { buffer } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import fc from 'fast-check'
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest'
@@ -13,6 +15,7 @@ import { SqlService } from '../../src/services/sql/database-service.ts'
 import { NEW_SESSION } from '../../src/sql/portable/index.ts'
 import { Budget } from '../../src/sql/threads/budgeted-reader.ts'
 import { DraftPool } from '../../src/sql/threads/draft-pool.ts'
+import { Tips } from '../../src/sql/threads/tips.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { runs } from '../runs.ts'
 import { LONG_LEASES } from './timing.ts'
@@ -236,6 +239,26 @@ test('tips - a page that has moved to the disk sends a transaction to a draft', 
   }, options)
   await Promise.all([first, waited.promise])
   expect(await rows(LEFT)).toEqual([[3]])
+})
+
+test('tips - a restore ends the open transaction', { tags: 'ci' }, async () => {
+  await using own = await startCluster({ timing: { leaseMs: { idle: 300, contended: 300, renewal: 50 } } })
+  const { node, options, connect } = await database(own)
+  const file = await buffer((await node.database.backup(options)).chunks)
+  const open = connect()
+  await open(BEGIN, LEFT)
+  await node.database.load(Readable.from([file]), options)
+  expect([await open(SELL), await open('ROLLBACK')]).toEqual(['SQLITE_BUSY', 0])
+})
+
+test('tips - at most eight namespaces have one', { tags: 'ci' }, async () => {
+  await using own = await startCluster({ nodes: 1 })
+  const [{ node }] = own.nodes
+  const tips = vi.spyOn(Tips.prototype, 'of')
+  const all = Array.from({ length: 12 }, (_, i) => ({ namespace: `n${i}` }))
+  for (const options of all) await node.database.transaction(STOCK, options)
+  await Promise.all(all.map((options) => node.database.transaction((tx) => tx.query(SELL), options)))
+  expect(new Set(tips.mock.calls.map(([namespace]) => namespace)).size).toBe(8)
 })
 
 test('tips - nodes and single writes take turns, with no conflict', async () => {
