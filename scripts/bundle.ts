@@ -65,7 +65,7 @@ export async function bundlePrograms(build: string): Promise<void> {
     to: join(build, 'sql'),
   })
   await bundle({
-    input: { 'io-worker': join(build, 'server/workers/worker.js') },
+    input: { 'io-worker': join(build, 'node/io-worker.js') },
     format: 'cjs',
     isWhole: true,
     isLean: true,
@@ -83,7 +83,7 @@ export async function bundleForBinary(root: string, to: string, assets: string):
   await bundle({ input: { start: join(root, 'packaging/binary/start.ts') }, format: 'cjs', to })
   await bundle({ input: { worker: join(root, 'src/sql/threads/worker.ts') }, format: 'cjs', to: assets })
   await bundle({
-    input: { 'io-worker': join(root, 'src/server/workers/worker.ts') },
+    input: { 'io-worker': join(root, 'src/node/io-worker.ts') },
     format: 'cjs',
     isWhole: true,
     isLean: true,

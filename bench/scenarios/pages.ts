@@ -5,6 +5,7 @@ import { freePorts } from '../../src/testing/free-ports.ts'
 import { removeDirectory, temporaryDirectory } from '../../test/processes/children.ts'
 import { HttpConnection } from '../load/http-connection.ts'
 import { isSelected } from '../options.ts'
+import { cpuTimesOf } from '../pages/cpu.ts'
 import { postgresVersion, startNginx, startPostgres } from '../pages/postgres.ts'
 import { projectFor } from '../pages/project.ts'
 import { quantile } from '../report/statistics.ts'
@@ -15,7 +16,7 @@ export const pages: Scenario = {
   name: 'pages',
   title: 'Pages of a deployed app',
   method:
-    "A server-rendered page with five indexed Drizzle queries in a row, over plain HTTP. The same code runs as a deployment with @libsql/client, and behind nginx with pg. Three nodes serve at a follower, beside PostgreSQL with a synchronous standby. A transaction reads a row and updates two. The systems take turns of one second, after a warm-up. Needs PostgreSQL and nginx from Debian, and npm's registry.",
+    "A server-rendered page with five indexed Drizzle queries in a row, over plain HTTP. The same code runs as a deployment with @libsql/client, and behind nginx with pg. Three nodes serve at a follower, beside PostgreSQL with a synchronous standby. A transaction reads a row and updates two. The systems take turns of one second, after a warm-up. Memory is the proportional set size (PSS) of the node and its app, or of PostgreSQL, nginx and the app, with all of their child processes. Needs PostgreSQL and nginx from Debian, and npm's registry.",
   systems: ['debros', 'against'],
   short: false,
   run,
@@ -116,7 +117,46 @@ async function run(bench: Bench): Promise<Findings> {
     const sites = await startSites(bench, setup, stack)
     for (const one of wanted) findings.rows.push(await measure(bench, one, sites))
   }
+  if (isSelected(bench.options, 'threads')) findings.rows.push(...(await measureThreads(bench)))
   return findings
+}
+
+/** The node's CPU time for a page, with I/O workers as a share of that without them. */
+async function measureThreads(bench: Bench): Promise<Row[]> {
+  bench.note('I/O workers')
+  await using stack = new AsyncDisposableStack()
+  const [one] = SETUPS.one.cases
+  const sites: Site[] = []
+  for (const threads of ['0', '2']) {
+    const directory = stack.adopt(await temporaryDirectory('pages'), removeDirectory)
+    const servers = new WebServers(directory, undefined, { DEBROS_HTTP_THREADS: threads })
+    stack.defer(() => servers.stop())
+    const { leader } = await servers.startCluster(1)
+    await servers.deploy(leader, await projectFor('libsql'), { server: 'server.js', routes: ['/'] })
+    const site = { port: (await fill(leader)).port, pids: [leader.pid] }
+    await turn(site, one, 2 * one.warmUp)
+    sites.push(site)
+  }
+  const costOf = async (site: Site) => {
+    const [pid = 0] = site.pids
+    const before = cpuTimesOf(pid)
+    const { rate, requests } = await turn(site, one, 3)
+    const { main, all } = cpuTimesOf(pid)
+    return { main: (main - before.main) / requests, all: (all - before.all) / requests, rate }
+  }
+  const ratios = { main: [] as number[], all: [] as number[], rate: [] as number[] }
+  for (let round = 0; round < 2 * bench.options.pairs + 1; round++) {
+    const [alone, helped] = [await costOf(sites[0] as Site), await costOf(sites[1] as Site)]
+    for (const field of ['main', 'all', 'rate'] as const) ratios[field].push(helped[field] / alone[field])
+  }
+  const labels = { main: "the main thread's CPU time", all: "the node's CPU time", rate: 'the rate' }
+  return (['main', 'all', 'rate'] as const).map((field) => ({
+    id: `threads-${field}`,
+    label: `One node: Pages, two I/O workers against none: ${labels[field]}`,
+    unit: '',
+    better: field === 'rate' ? 'higher' : 'lower',
+    samples: { debros: ratios[field] },
+  }))
 }
 
 async function startSites(bench: Bench, setup: Setup, stack: AsyncDisposableStack) {
@@ -216,6 +256,7 @@ async function turn({ port, others = [], pids }: Site, one: Case, seconds: numbe
   const rate = (1_000 * latencies.length) / (performance.now() - sinceMs)
   return {
     rate,
+    requests: latencies.length,
     p99: quantile(latencies, 0.99),
     memoryMb: pids.reduce((sum, pid) => sum + memoryMbOf(pid), 0),
   }

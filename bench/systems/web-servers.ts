@@ -20,19 +20,21 @@ export interface WebServer {
 type Library = typeof import('../../src/client/index.ts')
 type Command = readonly [program: string, ...args: string[]]
 
-/** For the build of this working copy. */
+/** For the build of this working copy, with the memory settings that users get. */
 export function commandOf(root: string): Command {
-  return [process.execPath, join(root, 'dist/cli/main.js')]
+  return [join(root, 'bin/debros')]
 }
 
 export class WebServers {
   readonly #directory: string
   readonly #command: Command
+  readonly #variables: NodeJS.ProcessEnv
   readonly #nodes: Record<'http' | 'raft' | 'p2p', number>[] = []
   readonly #children: ChildProcess[] = []
 
-  /** `command` runs debros. */
-  constructor(directory: string, command = commandOf(join(import.meta.dirname, '../..'))) {
+  /** `command` runs debros, and each node gets the `variables`. */
+  constructor(directory: string, command = commandOf(join(import.meta.dirname, '../..')), variables = {}) {
+    this.#variables = variables
     this.#command = command
     this.#directory = directory
   }
@@ -77,7 +79,11 @@ export class WebServers {
   /** Runs a command with the deploy key, and returns its output. */
   async debros({ port }: WebServer, cwd: string, ...args: string[]): Promise<string> {
     const [program, ...first] = this.#command
-    const env = { DEBROS_URL: `http://localhost:${port}`, DEBROS_DEPLOY_KEY: deployKeyOf(SECRET, 'bench', 1) }
+    const env = {
+      PATH: process.env.PATH,
+      DEBROS_URL: `http://localhost:${port}`,
+      DEBROS_DEPLOY_KEY: deployKeyOf(SECRET, 'bench', 1),
+    }
     return (await promisify(execFile)(program, [...first, ...args], { cwd, env })).stdout
   }
 
@@ -93,10 +99,18 @@ export class WebServers {
 
   /** Of the first node. */
   async storeStatus(): Promise<StatusDocument['store']> {
+    return ((await (await this.#getAsOperator('/status')).json()) as StatusDocument).store
+  }
+
+  /** Of the first node. */
+  async metrics(): Promise<string> {
+    return await (await this.#getAsOperator('/metrics')).text()
+  }
+
+  #getAsOperator(path: string): Promise<Response> {
     const { username, password } = operatorOf(SECRET)
     const headers = { authorization: `Basic ${btoa(`${username}:${password}`)}` }
-    const response = await fetch(`http://127.0.0.1:${this.#nodes[0]?.http}/status`, { headers })
-    return ((await response.json()) as StatusDocument).store
+    return fetch(`http://127.0.0.1:${this.#nodes[0]?.http}${path}`, { headers })
   }
 
   async startCaddy(directive: string): Promise<WebServer> {
@@ -127,7 +141,13 @@ export class WebServers {
     args: string[],
     variables: NodeJS.ProcessEnv = {},
   ): Promise<WebServer> {
-    const env = { PATH: process.env.PATH, HOME: this.#directory, TMPDIR: this.#directory, ...variables }
+    const env = {
+      PATH: process.env.PATH,
+      HOME: this.#directory,
+      TMPDIR: this.#directory,
+      ...this.#variables,
+      ...variables,
+    }
     const child = spawnTracked(program, args, { cwd: this.#directory, env, stdio: 'ignore' })
     this.#children.push(child)
     for (let attempt = 0; attempt < 300 && child.exitCode === null; attempt++) {

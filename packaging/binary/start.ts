@@ -1,5 +1,6 @@
 /** The entry point of the single executable, which scripts/binary.ts builds. */
 import { accessSync, constants } from 'node:fs'
+import { availableParallelism } from 'node:os'
 import { parse } from 'node:path'
 import { loadChunk } from './chunks.ts'
 
@@ -7,10 +8,15 @@ import { loadChunk } from './chunks.ts'
 const NAMES = ['gateway', 'network-cli', 'node', 'rqlite', 'rqlited']
 const SERVERS = ['gateway', 'node', 'rqlited']
 
+const isSmall = availableParallelism() <= 2
 /** See bin/debros. The C library reads them when a process starts. */
-const MEMORY_SETTINGS = { MALLOC_MMAP_THRESHOLD_: '262144', MALLOC_TRIM_THRESHOLD_: '16777216' }
-/** The same for V8. Only for servers, because other commands start programs of the user. */
-const YOUNG_OBJECTS = '--max-semi-space-size=16'
+const MEMORY_SETTINGS = {
+  MALLOC_MMAP_THRESHOLD_: '262144',
+  MALLOC_TRIM_THRESHOLD_: isSmall ? '1048576' : '16777216',
+  ...(isSmall && { MALLOC_ARENA_MAX: '1' }),
+}
+/** The same for V8. */
+const V8_SETTINGS = `--max-semi-space-size=16${isSmall ? ' --v8-pool-size=1' : ''}`
 
 const called = parse(process.argv0).name
 const given = process.argv.slice(2)
@@ -20,10 +26,8 @@ const args = isNamed ? [called, ...given] : given
 // Messages that suggest a command use this as its name.
 process.env.DEBROS_COMMAND ??= isNamed ? process.execPath : process.argv0
 const areSet = Object.keys(MEMORY_SETTINGS).every((name) => process.env[name] !== undefined)
-if (!areSet) {
-  Object.assign(process.env, { ...MEMORY_SETTINGS, ...process.env })
-  if (SERVERS.includes(args[0] ?? '')) startAgain()
-}
+// Only for servers, because other commands start programs of the user.
+if (!areSet && SERVERS.includes(args[0] ?? '')) startAgain()
 const { main } = loadChunk('main.js') as typeof import('../../src/cli/program.ts')
 void main(args)
 
@@ -38,5 +42,9 @@ function startAgain(): void {
   } catch {
     return // The file has just been replaced. The settings only save memory.
   }
-  process.execve(process.execPath, [process.argv0, ...given], { NODE_OPTIONS: YOUNG_OBJECTS, ...process.env })
+  process.execve(process.execPath, [process.argv0, ...given], {
+    ...MEMORY_SETTINGS,
+    NODE_OPTIONS: V8_SETTINGS,
+    ...process.env,
+  })
 }

@@ -5,26 +5,20 @@ import { realpathSync } from 'node:fs'
 import { lutimes, mkdir, writeFile } from 'node:fs/promises'
 import { createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
-import { type Dispatcher, Pool } from 'undici'
+import type { Dispatcher, Pool } from 'undici'
 import { errorMessage, isSingleExecutable } from '../base/index.ts'
 import { pause } from '../base/system/index.ts'
 import type { ScheduledEvent } from '../client/index.ts'
 import { isDeniedWrite, READ_ONLY_ADVICE, withAdvice } from './advice.ts'
 import { createAppFolder, hasLostSocket, removeAppFolder } from './app-folders.ts'
 import { type AppLog, maskerOf, readOutputLines } from './app-log.ts'
+import { connectionsTo } from './app-requests.ts'
 import type { AppContents } from './contents.ts'
 import { type CodeTree, deployFailed } from './format/index.ts'
 import { launcherFor } from './launcher.ts'
+import { Load } from './load.ts'
 import type { RecordLock } from './locks.ts'
-import {
-  APP_FILES,
-  type FromApp,
-  HEADER_BYTES_MAX,
-  LEASE_FD,
-  machineMs,
-  type StartApp,
-  type ToApp,
-} from './process/index.ts'
+import { APP_FILES, type FromApp, LEASE_FD, machineMs, type StartApp, type ToApp } from './process/index.ts'
 import { environmentOf } from './process-options.ts'
 import { READ_ONLY_FOLDER, touch, unpack } from './unpack.ts'
 
@@ -54,19 +48,27 @@ export interface AppProcessInit {
   readonly onSocket: (socket: Socket) => void
   /** Aborting this signal kills the process. */
   readonly signal: AbortSignal
+  /** @default 0 */
+  readonly ioWorkers?: number
 }
+
+let servers = 0
 
 export class AppProcess {
   readonly #child: ChildProcess
-  readonly #directory: string
+  readonly directory: string
   readonly #lifetime = new AbortController()
   #hasLostSocket = false
   readonly #mask: (text: string) => string
   #lastOutput = ''
   readonly #code: CodeTree
   #advisedMs = -Infinity
-  readonly socketPath: string
   readonly connections: Pool
+  readonly load: Load
+  /** Counts the node's processes that serve requests, to spread their reads over the I/O workers. */
+  readonly number: number
+  /** Resolves when it can take no more requests, which is before `ended`. */
+  readonly disconnected: Promise<unknown>
   /** Resolves with the reason when the process exits. */
   readonly ended: Promise<string>
 
@@ -114,17 +116,13 @@ export class AppProcess {
     })
     const aborting = addAbortListener(signal, () => void this.kill())
     this.#child = child
-    this.#directory = directory
+    this.directory = directory
     this.#code = code
     this.#mask = maskerOf([start.apiKey, encodeURIComponent(start.apiKey), ...Object.values(start.secrets)])
-    this.socketPath = join(directory, APP_FILES.socket)
-    this.connections = new Pool('http://app', {
-      socketPath: this.socketPath,
-      maxHeaderSize: HEADER_BYTES_MAX,
-      // Disable undici's timeouts, because each request has its own.
-      headersTimeout: 0,
-      bodyTimeout: 0,
-    })
+    this.connections = connectionsTo(directory)
+    this.load = Load.create(init.ioWorkers ?? 0)
+    this.number = start.servesRequests ? servers++ : 0
+    this.disconnected = new Promise((resolve) => child.once('disconnect', resolve))
     const touching = setInterval(() => void this.#touch(), TOUCH_MS).unref()
     const print = (line: string, isError = true): void => {
       const text = this.#mask(line)
@@ -175,15 +173,20 @@ export class AppProcess {
   async #touch(): Promise<void> {
     const now = new Date()
     for (const name of [APP_FILES.temporary, APP_FILES.home])
-      await lutimes(join(this.#directory, name), now, now).catch(() => {}) // the process may have ended
-    await touch(this.#code, join(this.#directory, APP_FILES.code))
+      await lutimes(join(this.directory, name), now, now).catch(() => {}) // the process may have ended
+    await touch(this.#code, join(this.directory, APP_FILES.code))
   }
 
   /** Resolves with true if the socket's file vanishes, as when the system cleans `/tmp`, or with false on exit. */
   async watchSocket(): Promise<boolean> {
     while (!this.#hasLostSocket && (await pause(SOCKET_CHECK_MS, this.#lifetime.signal)))
-      this.#hasLostSocket = await hasLostSocket(this.#directory)
+      this.#hasLostSocket = await hasLostSocket(this.directory)
     return !this.#lifetime.signal.aborted
+  }
+
+  /** Tells the process that an I/O worker now listens for its reads. */
+  offerReads(): void {
+    this.#send({ type: 'reads' })
   }
 
   /** Makes a request of the node's own, which looks to the code like one from a visitor on this machine. */

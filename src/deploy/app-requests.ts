@@ -1,11 +1,11 @@
 /** Routes a request for an app's host to its files or its server code. A request is never sent twice. */
 
 import type { IncomingHttpHeaders } from 'node:http'
+import { join } from 'node:path'
 import { unescape as decodePath } from 'node:querystring'
 import { PassThrough } from 'node:stream'
-import type { Dispatcher } from 'undici'
-import { proxiedAddress, rowCallerOf } from '../api/access/index.ts'
-import { errorMessage, hasErrorCode } from '../base/index.ts'
+import { type Dispatcher, Pool } from 'undici'
+import { errorMessage } from '../base/index.ts'
 import {
   CALLER_LEFT,
   cutOff,
@@ -14,12 +14,10 @@ import {
   type OutgoingResponse,
   unlessLate,
 } from '../server/http/index.ts'
-import type { AppProcess } from './app-process.ts'
 import { openTunnel } from './app-tunnel.ts'
 import { isRouted, routesOf } from './format/index.ts'
-import type { HostedApp } from './hosted-app.ts'
-import { CALLER_HEADER } from './process/index.ts'
-import type { AppRelease } from './release.ts'
+import { APP_FILES, CALLER_HEADER, HEADER_BYTES_MAX } from './process/index.ts'
+import type { ServedApp, ServedProcess, ServedRelease } from './served-apps.ts'
 import { serveFile } from './static-files.ts'
 
 const IN_FLIGHT_MAX = 4_000
@@ -45,6 +43,8 @@ export interface AppExchange {
   readonly isUpgrade: boolean
 }
 
+type RelayTarget = Pick<ServedProcess, 'connections' | 'ended'> & Pick<ServedApp, 'log'>
+
 /** Responses that the server code broke off after their headers. */
 const broken = new WeakSet<OutgoingResponse>()
 
@@ -69,16 +69,27 @@ export function respondPlain(
   response.end(`${message}\n`)
 }
 
-export async function serveApp(app: HostedApp, exchange: AppExchange): Promise<void> {
+/** The connections to the process in this directory. Each request has its own timeout, so undici's are off. */
+export function connectionsTo(directory: string): Pool {
+  const socketPath = join(directory, APP_FILES.socket)
+  return new Pool('http://app', {
+    socketPath,
+    maxHeaderSize: HEADER_BYTES_MAX,
+    headersTimeout: 0,
+    bodyTimeout: 0,
+  })
+}
+
+export async function serveApp(app: ServedApp, exchange: AppExchange): Promise<void> {
   const { request, response, path, isUpgrade } = exchange
   const { live } = app
   if (!app.hasSecret) return respondPlain(response, 503, 'this node is misconfigured; see "debros doctor"')
   if (live === undefined)
     return respondPlain(response, 503, 'no deployment is active; see "debros deploy list"')
-  if (live.inFlight >= (isUpgrade ? UPGRADES_BELOW : IN_FLIGHT_MAX))
+  if (live.load.inFlight >= (isUpgrade ? UPGRADES_BELOW : IN_FLIGHT_MAX))
     return respondPlain(response, 503, 'too many requests are in flight')
   if (response.destroyed || request.socket.destroyed) return
-  response.on('close', live.beginRequest())
+  response.on('close', live.load.begin())
   response
     .setTimeout(IDLE_MS)
     .on('timeout', () =>
@@ -98,26 +109,36 @@ export async function serveApp(app: HostedApp, exchange: AppExchange): Promise<v
   else respondPlain(response, 404, 'not found')
 }
 
-async function forward(
-  app: HostedApp,
-  release: AppRelease,
-  { request, response, ip, origin, isUpgrade }: AppExchange,
-): Promise<void> {
-  if (!app.node.cluster.ready) return respondPlain(response, 503, 'this node has not reached the cluster yet')
+async function forward(app: ServedApp, release: ServedRelease, exchange: AppExchange): Promise<void> {
+  const { request, response, ip, origin } = exchange
+  if (!app.isReady) return respondPlain(response, 503, 'this node has not reached the cluster yet')
   const { protocol, host, port } = new URL(origin)
-  const headers = without(request.headers, (name) => TRUSTED.test(name))
-  Object.assign(headers, {
+  const trusted: IncomingHttpHeaders = {
     host,
     'x-forwarded-for': ip,
     'x-forwarded-proto': protocol.slice(0, -1),
     'x-forwarded-host': host,
     'x-forwarded-port': port || (protocol === 'https:' ? '443' : '80'),
-  })
-  const token = /^Bearer ([\w-]+\.[\w-]+\.[\w-]+)$/i.exec(headers.authorization ?? '')?.[1]
-  const caller = token && (await callerOf(app, token, ip))
-  if (caller) headers[CALLER_HEADER] = Buffer.from(JSON.stringify(caller)).toString('base64')
+  }
+  const token = /^Bearer ([\w-]+\.[\w-]+\.[\w-]+)$/i.exec(request.headers.authorization ?? '')?.[1]
+  const caller = token && (await app.callerOf(token, ip))
+  if (caller) trusted[CALLER_HEADER] = caller
   const process = await release.process()
   if (process === undefined || response.destroyed || response.headersSent) return
+  response.on('close', process.load.begin())
+  relay(exchange, trusted, { connections: process.connections, ended: process.ended, log: app.log })
+}
+
+/** Sends a request on, with the `trusted` headers in place of the caller's, and relays the response. */
+export function relay(
+  { request, response, isUpgrade }: Pick<AppExchange, 'request' | 'response' | 'isUpgrade'>,
+  trusted: IncomingHttpHeaders,
+  target: RelayTarget,
+): void {
+  const headers = Object.assign(
+    without(request.headers, (name) => TRUSTED.test(name)),
+    trusted,
+  )
   const { method = 'GET', url: path = '/' } = request
   const hasBody = (headers['content-length'] ?? request.headers['transfer-encoding']) !== undefined
   // undici destroys a request body that the app does not read. The PassThrough keeps that from closing the caller's
@@ -125,17 +146,13 @@ async function forward(
   const body = hasBody && !isUpgrade ? request.pipe(new PassThrough()) : null
   if (body !== null) response.on('close', () => request.unpipe().resume())
   if (isUpgrade) watchForLeaving(response)
-  process.connections.dispatch(
+  target.connections.dispatch(
     { method, path, headers, body, idempotent: false, upgrade: isUpgrade ? 'websocket' : null },
-    relayTo(response, app, process),
+    relayTo(response, target),
   )
 }
 
-function relayTo(
-  response: OutgoingResponse,
-  { log }: HostedApp,
-  { ended }: AppProcess,
-): Dispatcher.DispatchHandler {
+function relayTo(response: OutgoingResponse, { log, ended }: RelayTarget): Dispatcher.DispatchHandler {
   let phase: 'unsent' | 'sent' | 'responding' | 'done' = 'unsent'
   return {
     onRequestStart(upstream) {
@@ -204,24 +221,6 @@ function watchForLeaving(response: OutgoingResponse): void {
   if (socket.readableEnded) onEnd()
   socket.on('end', onEnd)
   response.on('close', () => socket.off('end', onEnd))
-}
-
-/**
- * Identifies the caller from a token. Returns undefined if the cluster does not recognise the token, which may be one
- * of the app's own.
- */
-async function callerOf({ node: { identity }, site: { namespace } }: HostedApp, text: string, ip: string) {
-  try {
-    const principal = await identity.authenticate({ kind: 'token', text }, proxiedAddress(ip))
-    const isEndUser = principal.kind === 'person' || principal.kind === 'wallet'
-    const hasAccess = (['rows', 'read'] as const).some(
-      (right) => identity.decide(principal, right, { kind: 'database', namespace }).allowed,
-    )
-    return isEndUser && hasAccess ? rowCallerOf(principal) : undefined
-  } catch (error) {
-    if (hasErrorCode(error, 'AUTH_INVALID')) return undefined
-    throw error
-  }
 }
 
 function without(headers: IncomingHttpHeaders, isDropped: (name: string) => boolean): IncomingHttpHeaders {

@@ -2,8 +2,12 @@
 
 import { Counter, Gauge, Histogram, Registry } from 'prom-client'
 import { APP_PROBLEM_KINDS, APP_STATES } from '../api/index.ts'
-import { BUCKETS_SECONDS, CALLER_LEFT, type InterceptedTraffic } from '../server/http/index.ts'
-import { type AppExchange, outcomeOf } from './app-requests.ts'
+import {
+  BUCKETS_SECONDS,
+  CALLER_LEFT,
+  type InterceptedRequest,
+  type InterceptedTraffic,
+} from '../server/http/index.ts'
 import { awaitsFirstDeployment } from './health.ts'
 import type { HostedApp } from './hosted-app.ts'
 import type { AppSite } from './types.ts'
@@ -41,22 +45,18 @@ export class AppTraffic implements InterceptedTraffic {
     }
   }
 
-  /** Reports the request once it has ended. */
-  observe(app: string, { request, response, path, ip }: AppExchange): void {
-    const sinceMs = performance.now()
-    response.on('close', () => {
-      const ms = performance.now() - sinceMs
-      const status = outcomeOf(response)
-      this.#requests.inc({ app, status })
-      if (status !== 101) this.#duration.observe({ app }, ms / 1_000)
-      this.#apps.get(app)?.countResponse(status)
-      if (request.method === 'POST' && SIGN_IN_REFUSALS.has(status) && SIGN_IN_PATH.test(path)) {
-        const message = `the app refused a sign-in with status ${status}`
-        const refusal = { operation: 'server code', namespace: app, code: 'AUTH_INVALID', message }
-        this.#apps.get(app)?.node.failureLog.addRefusal(refusal)
-      }
-      this.log?.({ method: request.method ?? '', path, status, ip, ms: Math.round(ms), app })
-    })
+  /** Takes a request that has ended. */
+  add(request: InterceptedRequest): void {
+    const { app, method, path, status, ms } = request
+    this.#requests.inc({ app, status })
+    if (status !== 101) this.#duration.observe({ app }, ms / 1_000)
+    this.#apps.get(app)?.countResponse(status)
+    if (method === 'POST' && SIGN_IN_REFUSALS.has(status) && SIGN_IN_PATH.test(path)) {
+      const message = `the app refused a sign-in with status ${status}`
+      const refusal = { operation: 'server code', namespace: app, code: 'AUTH_INVALID', message }
+      this.#apps.get(app)?.node.failureLog.addRefusal(refusal)
+    }
+    this.log?.({ ...request, ms: Math.round(ms) })
   }
 
   metrics(): Promise<string> {

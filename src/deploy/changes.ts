@@ -156,7 +156,8 @@ export async function withVersion(app: HostedApp, state: AppState, content: Cont
   const manifest = await app.contents.manifest(content)
   if (!isDeepStrictEqual(parseAs(MANIFEST, 'the deployment', manifest), manifest))
     throw deployFailed('the manifest lacks settings')
-  const isNewKind = manifest.worker !== undefined || treesOf(manifest).some(({ scratch }) => scratch)
+  const isNewKind =
+    (manifest.worker ?? manifest.processes) !== undefined || treesOf(manifest).some(({ scratch }) => scratch)
   if (isNewKind && app.node.featureLevel.inForce < READ_ONLY_CODE_LEVEL)
     throw deployFailed('this deployment needs a finalized upgrade; run "debros cluster finalize"')
   await checkUploaded(app, [content, ...deployedContents(manifest)])

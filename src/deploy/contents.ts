@@ -9,7 +9,7 @@ const CACHE_BYTES = 32 * 1024 * 1024
 const { chunkBytes: CHUNK_BYTES } = DEPLOY_LIMITS
 
 export class AppContents {
-  readonly #store: DeploymentReader
+  readonly #store: Pick<DeploymentReader, 'chunk'>
   readonly #app: string
   /** LRU caches, least recently used first. */
   readonly #chunks = new Map<string, Uint8Array>()
@@ -19,7 +19,7 @@ export class AppContents {
   #bytes = 0
 
   /** Without a `directory` of the node's own, nothing is unpacked. */
-  constructor(store: DeploymentReader, app: string, directory?: string) {
+  constructor(store: Pick<DeploymentReader, 'chunk'>, app: string, directory?: string) {
     this.#store = store
     this.#app = app
     if (directory !== undefined)
@@ -28,21 +28,25 @@ export class AppContents {
 
   async *read({ chunks, size }: Content, start = 0, end = size): AsyncGenerator<Uint8Array> {
     for (let at = start - (start % CHUNK_BYTES); at < end; at += CHUNK_BYTES)
-      yield (await this.#chunk(chunks[at / CHUNK_BYTES] ?? '')).subarray(Math.max(0, start - at), end - at)
+      yield (await this.chunk(chunks[at / CHUNK_BYTES] ?? '')).subarray(Math.max(0, start - at), end - at)
   }
 
   /** Reads a file of exactly one chunk. */
   readSmall({ chunks: [hash = ''] }: Content): Promise<Uint8Array> {
-    return this.#chunk(hash)
+    return this.chunk(hash)
   }
 
   /** Reads from `start` until `target` is full or a chunk ends. Returns the filled part. */
   async readInto(target: Uint8Array, { chunks, size }: Content, start: number): Promise<Uint8Array> {
     const hash = chunks[Math.floor(start / CHUNK_BYTES)] ?? ''
     const offset = start % CHUNK_BYTES
-    const part = target.subarray(0, Math.min(CHUNK_BYTES - offset, size - start))
+    return await this.readPart(hash, offset, target.subarray(0, Math.min(CHUNK_BYTES - offset, size - start)))
+  }
+
+  /** Fills `part` from one chunk, and returns it. */
+  async readPart(hash: string, offset: number, part: Uint8Array): Promise<Uint8Array> {
     if (!(await this.#unpacked?.read(hash, offset, part)))
-      part.set((await this.#chunk(hash)).subarray(offset, offset + part.length))
+      part.set((await this.chunk(hash)).subarray(offset, offset + part.length))
     return part
   }
 
@@ -62,7 +66,7 @@ export class AppContents {
     return manifest
   }
 
-  async #chunk(hash: string): Promise<Uint8Array> {
+  async chunk(hash: string): Promise<Uint8Array> {
     const cached = this.#chunks.get(hash)
     if (cached !== undefined) {
       this.#chunks.delete(hash)

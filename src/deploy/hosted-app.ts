@@ -15,10 +15,12 @@ import {
 } from './format/index.ts'
 import { healthOf } from './health.ts'
 import type { StartApp } from './process/index.ts'
+import { processCountOf } from './process-count.ts'
 import { RecentResponses, type ResponseCounts } from './recent-responses.ts'
 import { AppRecords } from './records.ts'
-import { AppRelease, BACKGROUND_MS } from './release.ts'
+import { AppRelease } from './release.ts'
 import type { PreparedState, RunningApp } from './running-app.ts'
+import { BACKGROUND_MS } from './supervisor.ts'
 import type { AppSite, AppState, HostingNode } from './types.ts'
 
 const NO_STATE: AppState = { generation: 1, versions: [], secrets: {} }
@@ -40,6 +42,15 @@ interface SpawnInit extends Pick<AppProcessInit, 'code' | 'log' | 'signal' | 'ke
   readonly apiKey?: string
 }
 
+/** What the node's apps share. */
+interface AppHost {
+  readonly certificates: AppCertificates
+  readonly apps: number
+  readonly ioWorkers: number
+  /** Called when `live` or its running processes have changed. */
+  readonly onChange: () => void
+}
+
 export class HostedApp implements RunningApp {
   readonly node: HostingNode
   readonly site: AppSite
@@ -47,6 +58,7 @@ export class HostedApp implements RunningApp {
   readonly contents: AppContents
   readonly certificates: AppCertificates
   readonly log: AppLog
+  readonly #host: AppHost
   /** All running releases, including draining ones. */
   readonly #releases = new Set<AppRelease>()
   readonly #responses = new RecentResponses()
@@ -60,8 +72,9 @@ export class HostedApp implements RunningApp {
   #isLoaded = false
   #isStopped = false
 
-  constructor(node: HostingNode, site: AppSite, certificates: AppCertificates) {
-    this.certificates = certificates
+  constructor(node: HostingNode, site: AppSite, host: AppHost) {
+    this.#host = host
+    this.certificates = host.certificates
     this.node = node
     this.site = site
     this.records = new AppRecords(node, site.namespace)
@@ -75,6 +88,11 @@ export class HostedApp implements RunningApp {
 
   get live(): AppRelease | undefined {
     return this.#live?.release
+  }
+
+  /** Those that may have requests in flight. */
+  get releases(): AppRelease[] {
+    return [...new Set([this.live ?? [], ...this.#releases].flat())]
   }
 
   /** Whether this node has read the app's state since it started. */
@@ -160,6 +178,7 @@ export class HostedApp implements RunningApp {
     const content = this.isDeleted || !this.hasSecret ? undefined : currentManifestOf(state)
     if (this.isDeleted) this.#key = undefined
     if (content === undefined) {
+      if (this.live !== undefined) this.#host.onChange()
       void this.live?.stop()
       this.contents.dropUnpacked()
       this.#live = undefined
@@ -177,10 +196,12 @@ export class HostedApp implements RunningApp {
     if (prepared !== undefined) this.#prepared = undefined
     // Stop old idle releases, so that rapid deployments, such as one per save in development, do not pile up processes.
     for (const old of [...this.#releases].slice(0, -PROCESSES_KEPT))
-      if (old !== this.live && old.inFlight === 0) void old.finishWork(BACKGROUND_MS).then(() => old.stop())
+      if (old !== this.live && old.load.inFlight === 0)
+        void old.finishWork(BACKGROUND_MS).then(() => old.stop())
     void this.live?.drain()
     this.contents.dropUnpacked()
     this.#live = prepared ?? { id: idOf(state), release: this.#start(manifest, state) }
+    this.#host.onChange()
     let provider: ResolvedProvider | undefined
     try {
       provider = this.#providerOf(manifest)
@@ -206,6 +227,7 @@ export class HostedApp implements RunningApp {
     try {
       await release.process()
       if (state.isNewDeployment) await release.check(this.site.url)
+      await release.untilStarted()
     } catch (error) {
       if (this.#prepared?.release !== release) throw deployFailed('another deployment has begun')
       this.dropPrepared()
@@ -258,6 +280,9 @@ export class HostedApp implements RunningApp {
       }),
       spawnWorker: worker && spawnerOf(worker, scriptRole(worker)),
       log,
+      processes: processCountOf(manifest, this.#host.apps),
+      ioWorkers: this.#host.ioWorkers,
+      onChange: this.#host.onChange,
     })
     this.#releases.add(release)
     void release.ended.then(() => this.#releases.delete(release))
@@ -298,6 +323,7 @@ export class HostedApp implements RunningApp {
       onSocket,
       signal,
       keepsOutput,
+      ioWorkers: this.#host.ioWorkers,
     })
   }
 

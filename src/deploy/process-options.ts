@@ -44,7 +44,8 @@ function nodeOptions({ directory, script, code, memoryMiB, childProcesses }: Pro
   const program =
     script === undefined ? [] : ['../..', '../../../package.json'].map((path) => join(script, path))
   const scratch = code.scratch?.map((path) => join(APP_FILES.code, path))
-  const writable = scratch ? [APP_FILES.temporary, APP_FILES.socket, APP_FILES.database, ...scratch] : ['.']
+  const { temporary, socket, database, reads } = APP_FILES
+  const writable = scratch ? [temporary, socket, database, reads, ...scratch] : ['.']
   // An ORM makes much short-lived garbage. The young generation takes three times this.
   const semiSpaceMiB = memoryMiB >= 1024 ? 32 : memoryMiB >= 512 ? 16 : 8
   return [

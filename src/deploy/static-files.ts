@@ -3,6 +3,7 @@ import { basename, extname } from 'node:path/posix'
 import type { IncomingRequest, OutgoingResponse } from '../server/http/index.ts'
 import { isRedirect, type Manifest } from './format/index.ts'
 import type { HostedApp } from './hosted-app.ts'
+import type { KeptFile, ServedApp } from './served-apps.ts'
 import { applyHeaderRules, isImmutable, pathOf, redirectOf } from './site/rules.ts'
 import { type StaticFile, sendFile } from './site/send-file.ts'
 
@@ -27,14 +28,14 @@ type Resolved =
  * renders pages, so that unknown ones get `404.html` or `index.html`.
  */
 export async function serveFile(
-  app: HostedApp,
+  app: ServedApp,
   manifest: Manifest,
   { path, isApp }: { readonly path: string; readonly isApp: boolean },
   request: IncomingRequest,
   response: OutgoingResponse,
 ): Promise<boolean> {
   if (request.method !== 'GET' && request.method !== 'HEAD') return false
-  const existing = inVersion(manifest, path) ?? (await inOtherVersion(app, path))
+  const existing = inVersion(manifest, path) ?? (extname(path) === '' ? undefined : await app.keptFile(path))
   const resolved = resolveFile(manifest, { path, isApp, accept: request.headers.accept }, existing)
   if (resolved === undefined) return false
   if ('location' in resolved) {
@@ -101,9 +102,8 @@ function inVersion(manifest: Manifest, path: string): Resolved | undefined {
 }
 
 /** Open browser tabs still request the files of the version that they loaded. */
-async function inOtherVersion(app: HostedApp, path: string): Promise<Resolved | undefined> {
-  if (extname(path) === '') return undefined
-  const keptIn = ({ files, site }: Manifest): Resolved | undefined => {
+export async function inOtherVersion(app: HostedApp, path: string): Promise<KeptFile | undefined> {
+  const keptIn = ({ files, site }: Manifest): KeptFile | undefined => {
     const kept = files[path] && { status: 200, file: files[path], isImmutable: isImmutable(site, path) }
     return kept && (kept.isImmutable || HASHED.test(path)) ? kept : undefined
   }

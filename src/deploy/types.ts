@@ -50,6 +50,13 @@ export interface HostingInit {
   /** The operator's certificate, if browsers get it rather than a proxy. */
   readonly certificateFile: string | undefined
   readonly trustedProxies: readonly string[]
+  /** The most I/O workers that may serve the gateway's port. */
+  readonly ioWorkers: number
+}
+
+export interface WorkerSettings extends HostingInit {
+  /** See `HostedApps.revision`. */
+  readonly revision: Int32Array
 }
 
 /** An app that the operator has configured this node to host. */

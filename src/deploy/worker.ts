@@ -7,8 +7,9 @@ import { errorMessage } from '../base/index.ts'
 import { pause } from '../base/system/index.ts'
 import type { AppProcess } from './app-process.ts'
 import { type Lockable, type RecordLock, withLock } from './locks.ts'
-import { type AppRelease, BACKGROUND_MS } from './release.ts'
+import type { AppRelease } from './release.ts'
 import type { RunningApp } from './running-app.ts'
+import { BACKGROUND_MS } from './supervisor.ts'
 
 const NAME = 'worker'
 const POLL_MS = 200

@@ -23,7 +23,7 @@ export function openIoWorkers(): OpenIoWorker {
   // not move this file out of src/server or into a subfolder: the relative path from here to the bundle must be the
   // same in the executables and in the library build.
   if (import.meta.url.endsWith('.ts')) {
-    const module = new URL('./workers/worker.ts', import.meta.url)
+    const module = new URL('../node/io-worker.ts', import.meta.url)
     return createIoWorkerPool(() => accounted(new Worker(module, options)))
   }
   const file =

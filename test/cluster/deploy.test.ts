@@ -28,6 +28,7 @@ let nodes: (ProcessNode & { site: string })[] = []
 async function startNode(id: string, member?: ProcessNode) {
   const [http, raft, p2p, gateway] = await freePorts(4)
   const flags = ['--app', `shop=${ORIGIN}`, '--gateway-addr', `127.0.0.1:${gateway}`, ...STEADY_LEADER]
+  if (id === 'b') flags.push('--http-threads', '2')
   const init = { id, dataDir: join(directory, id), secretFile: join(directory, 'secret'), secret: SECRET }
   const node = new ProcessNode({ ...init, ports: { http, raft, p2p, ws: 0 }, flags, executable })
   nodes.push(Object.assign(node, { site: `${ORIGIN}:${gateway}` }))

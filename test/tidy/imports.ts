@@ -54,8 +54,10 @@ const SEPARATE = [
   'server/client-protocol',
   'server/workers',
   'server/workers/bridge',
+  'server/workers/thread',
   'deploy/format',
   'deploy/process',
+  'deploy/workers',
   'node/config',
 ]
 

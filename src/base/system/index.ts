@@ -27,7 +27,7 @@ export {
   unseal,
 } from './cluster-secret.ts'
 export { diskSpaceOf } from './disk-space.ts'
-export { planMemory } from './memory.ts'
+export { planMemory, usableMemoryBytes } from './memory.ts'
 export {
   MEMORY_LIMITS,
   MEMORY_USES,
@@ -63,5 +63,5 @@ export {
 } from './threads/pool.ts'
 export { Relay, type RelayEnd, type RelayListener } from './threads/relay.ts'
 export { Saturation } from './threads/saturation.ts'
-export { SharedCounts } from './threads/shared-counts.ts'
+export { type CountsTable, SharedCounts } from './threads/shared-counts.ts'
 export { sharePort } from './threads/shared-port.ts'

@@ -141,6 +141,7 @@ export async function packageOf(project: Project, code: AppCode, isReadOnly = tr
   if (scheduler) manifest.scheduler = treeOf(scheduler, add, scratch)
   if (release) manifest.release = treeOf(release, add, scratch)
   if (worker) manifest.worker = treeOf(worker, add, scratch)
+  if (server && project.processes !== 1) manifest.processes = project.processes
   if (project.childProcesses) manifest.childProcesses = true
   const trees = [server, scheduler, release, worker].filter((one) => one !== undefined)
   const shadowed = server ? shadowedRoutesAdvice('.', routes) : []

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { z } from 'zod'
 import { errorMessage, isNamespace, parseWrittenJson } from '../../base/index.ts'
-import { APP_SETTINGS, deployFailed, HEALTH_PATH, parseAs } from '../../deploy/format/index.ts'
+import { APP_SETTINGS, deployFailed, HEALTH_PATH, PROCESSES, parseAs } from '../../deploy/format/index.ts'
 import { readGivenText } from '../option-values.ts'
 
 export const PROJECT_FILE = 'debros.json'
@@ -31,6 +31,7 @@ const PROJECT = z.strictObject({
   /** The folders that the code may write to, and whose files it can do without. */
   scratch: z.array(PATH).optional(),
   childProcesses: z.boolean().optional(),
+  processes: PROCESSES.optional(),
   databaseSocket: z.boolean().optional(),
   health: z.union([HEALTH_PATH, z.literal(false)]).optional(),
   /** `false` says that something else applies the project's migrations. */

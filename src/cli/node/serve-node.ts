@@ -67,11 +67,11 @@ export async function serveNode(components: ServeNodeComponents, init: ServeNode
       { ...http, version: http.build?.version ?? '', appOf: init.node.hosting?.monitorOf, ...own },
     )
   const { hosting } = init.node
-  const interceptor = hosting?.router
+  const hosted = hosting?.forGateway
   let apiServer: HttpServer
   const serveApi: CreateServer = (node) => {
     apiServer = createRqliteServer(
-      { node, logger: httpLogger, counters, workers, appTraffic: interceptor?.traffic },
+      { node, logger: httpLogger, counters, workers, appTraffic: hosted?.traffic },
       { ...http, console: consoleOf(node) },
     )
     return apiServer
@@ -101,11 +101,7 @@ export async function serveNode(components: ServeNodeComponents, init: ServeNode
         apiKeys,
         remoteUsers: undefined,
       })
-      return createNodeGateway(
-        node,
-        { logger, counters, workers, interceptor },
-        { threads, ...gateway, console },
-      )
+      return createNodeGateway(node, { logger, counters, workers, hosted }, { threads, ...gateway, console })
     })
   const redirects: CreateServer | undefined =
     plainHttp &&
@@ -150,7 +146,7 @@ function localGateway(
   const components = {
     logger: logger.child({ component: 'APP-GATEWAY' }),
     counters,
-    interceptor: hosting.router.local,
+    hosted: hosting.forLocalGateway,
     onAppSockets: (serve: ServeAppSocket) => hosting.serveAppSocketsWith(serve),
   }
   const init = { host: '127.0.0.1', port: 0, requireAuth: true, allowedOrigins: [], namespace, build }

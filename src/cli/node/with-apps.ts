@@ -2,6 +2,7 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { OriginList } from '../../base/index.ts'
+import { planIoWorkers } from '../../base/system/index.ts'
 import { Hosting } from '../../deploy/index.ts'
 import type { NodeConfig } from '../../node/config/index.ts'
 import { CONTROL_FILE } from '../connect/local-nodes.ts'
@@ -11,7 +12,8 @@ export async function withApps(init: ServeNodeInit, config: NodeConfig): Promise
   const { sites, acmeDirectory, redirectsHttp } = config.apps
   const { trustedProxies = [], tls, allowedOrigins } = init.gateway ?? {}
   const certificateFile = trustedProxies.length === 0 ? tls?.certFile : undefined
-  const hosting = new Hosting({ sites, acmeDirectory, certificateFile, trustedProxies })
+  const ioWorkers = planIoWorkers(init.gateway?.threads ?? init.http.threads)?.count ?? 0
+  const hosting = new Hosting({ sites, acmeDirectory, certificateFile, trustedProxies, ioWorkers })
   return {
     ...init,
     gateway: init.gateway && {
@@ -25,7 +27,7 @@ export async function withApps(init: ServeNodeInit, config: NodeConfig): Promise
     // Server code runs on this machine, so local callers need a user too.
     node: { ...init.node, hosting, authorizer: init.node.authorizer ?? init.http.remoteUsers },
     plainHttp: redirectsHttp
-      ? { headers: {}, answer: (request) => hosting.router.answerPlain(request) }
+      ? { headers: {}, answer: (request) => hosting.apps.answerPlain(request) }
       : undefined,
   }
 }

@@ -3,7 +3,6 @@
  * Each host name has its own certificate, backoff and cap on orders, so one that fails does not affect the others.
  */
 
-import { createSecureContext, type SecureContext } from 'node:tls'
 import { domainToASCII } from 'node:url'
 import type { AppCertificate } from '../../api/index.ts'
 import { certificateFault } from '../../base/system/index.ts'
@@ -27,7 +26,6 @@ export class AppCertificates {
   readonly #ownFile: string | undefined
   readonly #hosts = new Map<RunningApp, HostCertificates>()
   readonly #addresses = new HostAddresses()
-  readonly #contexts = new WeakMap<IssuedCertificate, SecureContext>()
 
   /** Without a directory URL, nothing is ordered. `ownFile` is the operator's certificate, which is only monitored. */
   constructor(directoryUrl: string | undefined, stopping: AbortSignal, ownFile?: string) {
@@ -93,12 +91,8 @@ export class AppCertificates {
     return { host, expiresMs: (await certificate.renew(this.#stopping)).expiresMs }
   }
 
-  secureContext(app: RunningApp, host: string): SecureContext | undefined {
-    const issued = this.#find(app, host)?.served
-    if (issued === undefined) return undefined
-    const context = this.#contexts.get(issued) ?? createSecureContext({ cert: issued.cert, key: issued.key })
-    this.#contexts.set(issued, context)
-    return context
+  served(app: RunningApp, host: string): IssuedCertificate | undefined {
+    return this.#find(app, host)?.served
   }
 
   /** The primary host, followed by the others that have a certificate. */

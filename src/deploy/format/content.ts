@@ -13,6 +13,7 @@ export const DEPLOY_LIMITS = {
   secretsBytes: 256 * 1024,
   versions: 10,
   schedules: 20,
+  processes: 64,
 } as const
 
 export const CHUNK_HASHES = z.array(z.string().regex(/^[0-9a-f]{64}$/))

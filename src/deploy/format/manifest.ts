@@ -19,6 +19,10 @@ const ALWAYS_RESERVED_PATH = /^\/(?:v1\/(?:deploy|ready|client)|console|\.well-k
 export const SECRET_NAME = z.string().regex(/^[A-Z][A-Z0-9_]{0,99}$/, 'must be like SMTP_URL')
 export const HEALTH_PATH = z.string().regex(/^\/[!-~]*$/, 'must be a path, such as /healthz')
 
+export const PROCESSES = z.union([z.int().min(1).max(DEPLOY_LIMITS.processes), z.literal('auto')], {
+  error: `must be a number from 1 to ${DEPLOY_LIMITS.processes}, or "auto"`,
+})
+
 const SCHEDULE = z.strictObject({ cron: z.string().max(200), timezone: z.string().default('UTC') })
 export type AppSchedule = z.output<typeof SCHEDULE>
 
@@ -85,6 +89,8 @@ export const MANIFEST = z
     /** A script that keeps running, on one node at a time. */
     worker: CODE_TREE.optional(),
     childProcesses: z.literal(true).optional(),
+    /** How many processes serve requests on each node, if not one. */
+    processes: PROCESSES.optional(),
   })
   .superRefine(({ files, server, code, scheduler, schedules }, context) => {
     const all = Object.entries(files)

@@ -15,6 +15,8 @@ export const APP_FILES = {
   loader: 'load.cjs',
   socket: 'http',
   database: 'db',
+  /** An I/O worker's socket, which is like `database`. */
+  reads: 'rd',
   temporary: 'tmp',
   home: 'home',
 } as const
@@ -51,6 +53,8 @@ export interface StartApp {
 export type ToApp =
   | StartApp
   | { readonly type: 'tick'; readonly event: ScheduledEvent }
+  /** An I/O worker has begun to listen at `APP_FILES.reads`. There is no response. */
+  | { readonly type: 'reads' }
   /** Runs the script. The process's exit code is the response. */
   | { readonly type: 'run' }
   /** Asks for a response once the code's work is done. It gets no more requests. */

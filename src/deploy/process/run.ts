@@ -7,7 +7,7 @@ import { pathToFileURL } from 'node:url'
 import { inspect } from 'node:util'
 import type { AppServer, ScheduledEvent } from '../../client/index.ts'
 import { patchBuiltins } from './builtins.ts'
-import { useDatabaseSocket } from './database/index.ts'
+import { useDatabaseSocket, useReadsSocket } from './database/index.ts'
 import { deferSigterm, exitWithChildren, printError } from './lifetime.ts'
 import { AppServers } from './listen.ts'
 import { APP_FILES, type FromApp, type StartApp, type ToApp } from './messages.ts'
@@ -54,6 +54,7 @@ export function runAppProcess(): Promise<never> {
       app = start(message, terminate)
       respond(app)
     } else if (message.type === 'tick') respond(app.then((running) => running.tick?.(message.event)))
+    else if (message.type === 'reads') void useReadsSocket()
     else if (message.type === 'run') void app.then((running) => running.run?.())
     else {
       process.once('exit', () => send({ type: 'debros:done' })) // how most servers end after SIGTERM

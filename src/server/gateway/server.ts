@@ -24,13 +24,13 @@ const UNKNOWN_BUILD: GatewayBuild = { version: 'dev', commit: '', buildTime: '' 
 
 /** The network's HTTP and WebSocket API. Does no I/O until `start`. */
 export function createGatewayServer(components: GatewayComponents, init: GatewayInit): HttpServer {
-  const { services, logger, counters, interceptor } = components
-  const workers = interceptor === undefined ? components.workers : undefined
+  const { services, logger, counters, workers } = components
+  const { interceptor, traffic, workers: shared } = components.hosted ?? {}
   const openTunnel: OpenTunnel = (caller) => connected(components.openTunnel)(caller)
   const settings = settingsOf(init)
   const configuredKeys = new ConfiguredKeys(settings.apiKeys, logger)
   const requestLog = init.requestLog === undefined ? undefined : new RequestLog(init.requestLog, logger)
-  if (interceptor?.traffic && requestLog) interceptor.traffic.log = (request) => requestLog.add(request)
+  if (traffic && requestLog) traffic.log = (request) => requestLog.add(request)
   const nodeWide = createNodeWide(
     configuredKeys,
     requestLog,
@@ -74,7 +74,8 @@ export function createGatewayServer(components: GatewayComponents, init: Gateway
       threads: workers?.(init.threads, opened, {
         part: 'gateway',
         settings,
-        callable: { ...nodeWide, openTunnel },
+        intercepted: shared?.settings,
+        callable: { ...nodeWide, openTunnel, intercepted: shared?.bridge },
       }),
       limits: { connectionsMax: GATEWAY_CONNECTIONS, ...init.limits },
     },

@@ -16,7 +16,7 @@ import type {
   PeerService,
 } from '../../api/index.ts'
 import type { Counters, Logger } from '../../base/index.ts'
-import type { HttpInterceptor, HttpPart, HttpServerInit, PlanWorkers } from '../http/index.ts'
+import type { HttpPart, HttpServerInit, PlanWorkers, SharedInterceptor } from '../http/index.ts'
 
 /** The services that I/O workers have, too. Routes and sockets get only these, unless they ask for more. */
 export interface DataServices {
@@ -60,8 +60,8 @@ export interface GatewayComponents {
   readonly counters: Counters
   /** Connects a client of `/v1/client` to a node. @default such clients get a 503 */
   readonly openTunnel?: OpenTunnel
-  /** Intercepts requests for deployed apps. If set, the gateway uses no I/O workers. @default none */
-  readonly interceptor?: HttpInterceptor | undefined
+  /** Intercepts requests for deployed apps. @default none */
+  readonly hosted?: SharedInterceptor | undefined
   /** Gets the function that serves apps' processes, when the gateway starts. */
   readonly onAppSockets?: (serve: ServeAppSocket) => void
   /** I/O workers that can serve the port, too. @default the main thread does everything */

@@ -37,6 +37,7 @@ export type {
   OpenConnection,
   PlanWorkers,
   RequestBody,
+  SharedInterceptor,
   SharedServer,
   Totals,
 } from './types.ts'

@@ -271,13 +271,16 @@ export class ApplicationServer implements HttpServer, HttpHost {
     }
     const { interceptor } = this.#components
     const toApplication = this.#createRequestListener(application)
+    const shouldMove = (): boolean => this.#workers?.takeOver(true, this.#inFlight) ?? false
     const sessions =
       interceptor &&
       new Http2Sessions({
         limits: this.limits,
         hasCertificatePerHost: interceptor.secureContextOf !== undefined,
-        onRequest: (request, response) =>
-          interceptor.handle(request, response) || toApplication(request, response),
+        onRequest: (request, response) => {
+          if (!interceptor.handle(request, response)) toApplication(request, response)
+          else if (shouldMove()) this.#connections.of(request.socket).dismiss?.()
+        },
       })
     return new Listeners(
       {
@@ -286,8 +289,11 @@ export class ApplicationServer implements HttpServer, HttpHost {
         onRequest: (request, response) => {
           const connection = this.#connections.of(request.socket)
           if (!this.#admit(request, response, connection)) return
-          if (interceptor?.handle(request, response)) connection.track(response)
-          else toApplication(request, response)
+          if (!interceptor?.handle(request, response)) return toApplication(request, response)
+          connection.track(response)
+          if (response.headersSent || !shouldMove()) return
+          connection.isClosing = true
+          response.shouldKeepAlive = false
         },
         // Node would send the 417 itself, but then nothing would count the head.
         onUnknownExpectation: (request, response) => {

@@ -97,7 +97,14 @@ export interface HttpInterceptor {
   handle(request: IncomingRequest, response: OutgoingResponse, isUpgrade?: boolean): boolean
   /** Makes the server use TLS, with a certificate for each host name. */
   readonly secureContextOf: ((host: string) => Promise<SecureContext>) | undefined
+}
+
+/** An interceptor on the main thread, which I/O workers can run, too. */
+export interface SharedInterceptor {
+  readonly interceptor: HttpInterceptor
   readonly traffic?: InterceptedTraffic
+  /** Plain data for the workers' interceptors, and the object that each of them calls. */
+  readonly workers?: { readonly settings: unknown; readonly bridge: (thread: number) => object }
 }
 
 /** Reports the requests that an interceptor has intercepted. */
@@ -263,10 +270,12 @@ export type PlanWorkers<Services> = (
   /** Returns the node's services. Throws while the node is not open. */
   services: () => Services,
   init: {
-    /** The name under which the workers' entry point (`../workers/worker.ts`) registers this kind of server. */
+    /** The name under which the workers' entry point (`../workers/thread`) registers this kind of server. */
     readonly part: string
     /** Plain data for the workers' application. @default none */
     readonly settings?: unknown
+    /** The same for their interceptor. @default they have none */
+    readonly intercepted?: unknown
     /** Further methods that workers can call on the main thread. @default none */
     readonly callable?: object
   },

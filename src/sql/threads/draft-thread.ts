@@ -107,12 +107,11 @@ export class DraftThread {
   readonly #worker: Worker
   readonly #state: ReaderPool['published']
   readonly #backlog = new Backlog()
-  readonly #idleTimer: NodeJS.Timeout | undefined
+  readonly #idleTimer: NodeJS.Timeout
   #startedMs = Number.POSITIVE_INFINITY
   #failure: Error | undefined
 
-  /** With `isAdditional`, the thread exits after an idle timeout. */
-  constructor(worker: Worker, state: ReaderPool['published'], isAdditional: boolean) {
+  constructor(worker: Worker, state: ReaderPool['published']) {
     this.#worker = worker
     this.#state = state
     this.remote = callWorker(worker, (cause) => (this.#failure ??= readFailed(cause)))
@@ -120,8 +119,7 @@ export class DraftThread {
     this.ended = new Promise((resolve) => worker.once('exit', resolve)).then(() => forgetMemoryOf(threadId))
     const started = (): number => (this.#startedMs = performance.now())
     this.remote.call('follow', []).then(started, started)
-    if (isAdditional)
-      this.#idleTimer = setTimeout(() => this.busy ?? this.end(notRunning()), THREAD_IDLE_MS).unref()
+    this.#idleTimer = setTimeout(() => this.busy ?? this.end(notRunning()), THREAD_IDLE_MS).unref()
   }
 
   get isAlive(): boolean {
@@ -154,7 +152,7 @@ export class DraftThread {
     } finally {
       signal.removeEventListener('abort', abandon)
       for (const timer of timers) clearTimeout(timer)
-      this.#idleTimer?.refresh()
+      this.#idleTimer.refresh()
       this.busy = undefined
       resolve()
     }

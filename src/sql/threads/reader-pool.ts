@@ -73,7 +73,7 @@ interface ReaderPoolInit {
 const CHECK_MS = 25
 /** How long a read may overrun its timeout or abort before its thread is terminated. */
 export const GRACE_MS = 2_000
-/** How long a thread may be idle before it is terminated. The last remaining thread is exempt. */
+/** How long a thread may be idle before it is terminated. */
 export const THREAD_IDLE_MS = 30_000
 /** The time between two rounds of ending threads early, since other callers have to wait for new ones. */
 const END_IDLE_MS_MIN = 2_000
@@ -192,7 +192,7 @@ export class ReaderPool implements SqlActivity {
   endIdleThreads(): void {
     if (performance.now() - this.#endedIdleMs < END_IDLE_MS_MIN) return
     this.#endedIdleMs = performance.now()
-    this.#trim(0)
+    this.#trim({ idleMs: 0, kept: 1 })
     for (const user of this.#feeds) user.endIdleThreads?.()
   }
 
@@ -509,7 +509,7 @@ export class ReaderPool implements SqlActivity {
     if (left.length > 0) this.#queue.sort((a, b) => a.id - b.id)
     if (!this.#wasReady) for (const read of this.#queue) postpone(read)
     this.#wasReady = true
-    if (this.#threads.size > 1) this.#trimming ??= setTimeout(() => this.#trim(), THREAD_IDLE_MS).unref()
+    this.#trimming ??= setTimeout(() => this.#trim(), THREAD_IDLE_MS).unref()
     this.#dispatch()
     this.#updateIdle(thread)
   }
@@ -601,17 +601,18 @@ export class ReaderPool implements SqlActivity {
     return performance.now() > since + GRACE_MS
   }
 
-  /** Terminates idle threads, but keeps at least one. */
-  #trim(idleMs = THREAD_IDLE_MS): void {
+  /** Terminates idle threads, until only `kept` are left. */
+  #trim({ idleMs = THREAD_IDLE_MS, kept = 0 } = {}): void {
     clearTimeout(this.#trimming)
     this.#trimming = undefined
     const before = performance.now() - idleMs
     for (const thread of [...this.#threads].reverse()) {
-      if (this.#threads.size === 1 || thread.isBusy || !thread.isStarted || thread.idleSinceMs > before)
+      if (this.#threads.size === kept || thread.isBusy || !thread.isStarted || thread.idleSinceMs > before)
         continue
       this.#remove(thread, notRunning())
     }
-    if (this.#threads.size > 1) this.#trimming = setTimeout(() => this.#trim(), THREAD_IDLE_MS).unref()
+    if (this.#threads.size === 0) this.#wasReady = false
+    else this.#trimming = setTimeout(() => this.#trim(), THREAD_IDLE_MS).unref()
   }
 }
 

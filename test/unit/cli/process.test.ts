@@ -140,12 +140,18 @@ describe('bin/debros', () => {
     expect(run('env', 'MALLOC_MMAP_THRESHOLD_=1000000', command).stdout).toBe('1000000\n')
   })
 
-  test('limits the young objects of servers, and not of other commands', () => {
+  test('limits the memory of servers, more on small machines, and not of other commands', () => {
     const dir = install()
     mkdirSync(join(dir, 'dist/cli'), { recursive: true })
-    writeFileSync(join(dir, 'dist/cli/main.js'), 'console.log(process.execArgv.join())')
-    expect(run(join(dir, 'bin/debros'), 'node').stdout).toBe('--max-semi-space-size=16\n')
-    expect(run(join(dir, 'bin/debros'), 'status').stdout).toBe('\n')
+    const settings = '[process.execArgv, process.env.MALLOC_ARENA_MAX ?? []].flat().join()'
+    writeFileSync(join(dir, 'dist/cli/main.js'), `console.log(${settings})`)
+    // This variable overrides what `nproc` prints.
+    const on = (cores, command) =>
+      run('env', `OMP_NUM_THREADS=${cores}`, join(dir, 'bin/debros'), command).stdout
+    expect(on(4, 'node')).toBe('--max-semi-space-size=16\n')
+    expect(on(2, 'status')).toBe('\n')
+    if (process.platform === 'linux')
+      expect(on(2, 'node')).toBe('--v8-pool-size=1,--max-semi-space-size=16,1\n')
   })
 
   test('prefers the Node beside it, if there is one', () => {

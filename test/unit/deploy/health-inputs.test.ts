@@ -23,7 +23,12 @@ test('release - can serve while its process runs, or if it needs none', async ()
   expect(files.canServe).toBe(false)
 
   const exit = Promise.withResolvers()
-  const process = { isRunning: true, ended: exit.promise, watchSocket: async () => false }
+  const process = {
+    isRunning: true,
+    ended: exit.promise,
+    disconnected: exit.promise,
+    watchSocket: async () => false,
+  }
   const release = start(async () => process)
   expect(release.canServe).toBe(false)
   await release.process()

@@ -4,11 +4,12 @@ import { once } from 'node:events'
 import { createServer, type RequestListener } from 'node:http'
 import { connect as connectHttp2 } from 'node:http2'
 import { text } from 'node:stream/consumers'
-import { connect, createSecureContext } from 'node:tls'
+import { connect } from 'node:tls'
 import { Pool } from 'undici'
 import { onTestFinished } from 'vitest'
 import { Counters, silentLogger } from '../../../src/base/index.ts'
 import { AppRouter } from '../../../src/deploy/app-router.ts'
+import { Load } from '../../../src/deploy/load.ts'
 import { createHttpServer } from '../../../src/server/http/index.ts'
 
 const SELF_SIGNED =
@@ -31,27 +32,23 @@ export async function startRouter(
   })
   const live = {
     manifest: { server: {}, routes: ['/'], files: {} },
-    inFlight: 0,
-    beginRequest() {
-      live.inFlight++
-      return () => live.inFlight--
-    },
-    process: async () => ({ connections, ended: Promise.resolve() }),
+    load: Load.create(0),
+    process: async () => ({ connections, load: Load.create(0), ended: Promise.resolve() }),
   }
-  const app = Object({
-    live,
-    hasSecret: true,
-    node: { cluster: { ready: true } },
-    log: new Set(),
-    certificates: { secureContext: () => createSecureContext({ cert: PEM, key: PEM }) },
-    countResponse() {},
+  const app = { live, hasSecret: true, isReady: true, log: new Set(), keptFile: async () => undefined }
+  const apps = Object({
+    isOpen: true,
+    get: () => app,
+    untilCurrent() {},
+    readiness: async () => ({ status: 200, text: 'ready' }),
+    certificateOf: async () => ({ cert: PEM, key: PEM }),
+    report() {},
   })
   const sites = [{ namespace: 'shop', url: 'https://localhost' }]
   const router = new AppRouter(
-    new Map([['shop', app]]),
+    apps,
     Object({ sites, acmeDirectory: isPlain ? undefined : '', trustedProxies: [] }),
   )
-  router.open()
   const gateway = Object({ headers: {}, answer, upgrade: async () => ({ status: 418 }) })
   const server = createHttpServer(
     { interceptor: router, logger: silentLogger, counters: new Counters(), createApplication: () => gateway },

@@ -33,7 +33,7 @@ test.each(['/waiting', '/stream'])(
     if (path === '/stream') await once(socket, 'data')
     socket.destroy()
     await once(response, 'close')
-    expect(live.inFlight).toBe(0)
+    expect(live.load.inFlight).toBe(0)
   },
 )
 
@@ -143,13 +143,13 @@ test('app router - a WebSocket is in flight until either side closes or the node
   first.send(Buffer.alloc(5e6))
   expect((await once(first, 'message'))[0].length).toBe(5e6)
   await sleep(600) // its messages must not count as an unfinished head
-  expect([first.protocol, live.inFlight]).toEqual(['chat', 3])
+  expect([first.protocol, live.load.inFlight]).toEqual(['chat', 3])
   first.terminate()
-  await expect.poll(() => [live.inFlight, sockets.clients.size]).toEqual([2, 2])
+  await expect.poll(() => [live.load.inFlight, sockets.clients.size]).toEqual([2, 2])
   sockets.clients.values().next().value!.terminate()
   await once(second, 'close')
   await Promise.all([server.stop(), once(third, 'close')])
-  await expect.poll(() => [live.inFlight, sockets.clients.size]).toEqual([0, 0])
+  await expect.poll(() => [live.load.inFlight, sockets.clients.size]).toEqual([0, 0])
 })
 
 test("app router - leaves the gateway its WebSockets, and limits the app's", async () => {
@@ -157,7 +157,7 @@ test("app router - leaves the gateway its WebSockets, and limits the app's", asy
   await expect(open('/v1/ws')).rejects.toThrow('418')
   await expect(open('/', ['hrana3-protobuf', 'hrana2'])).rejects.toThrow('418')
   await expect(open('/console')).rejects.toThrow('404')
-  live.inFlight = 3_000
+  while (live.load.inFlight < 3_000) live.load.begin()
   await expect(open('/')).rejects.toThrow('503')
 })
 
@@ -177,7 +177,7 @@ test('app router - relays a rejected upgrade, and passes nothing else on from th
       .resume(),
     'close',
   )
-  await expect.poll(() => live.inFlight).toBe(0)
+  await expect.poll(() => live.load.inFlight).toBe(0)
 })
 
 test.each([

@@ -28,7 +28,7 @@ test('HTTP/2 - the app gets its host, joined cookies and a body of unknown lengt
     'x-forwarded-port': '443',
     'x-forwarded-proto': 'https',
   })
-  await expect.poll(() => live.inFlight).toBe(0)
+  await expect.poll(() => live.load.inFlight).toBe(0)
 })
 
 test("HTTP/2 - the gateway sees the caller's address, and keeps its limits and its metrics", async () => {
@@ -82,7 +82,7 @@ test.each(['/app', '/v1/x'])('HTTP/2 - a cancelled upload to %s never looks comp
     cancel(stream)
     expect(await reads[i]).toBe('cut off')
   }
-  await expect.poll(() => live.inFlight).toBe(0)
+  await expect.poll(() => live.load.inFlight).toBe(0)
 })
 
 test('HTTP/2 - relays hints and odd responses, and reports broken ones', async () => {
@@ -127,7 +127,7 @@ test('HTTP/2 - relays hints and odd responses, and reports broken ones', async (
   const upload = session.request({ ...POST, ':path': '/early' })
   upload.write('endless')
   expect(await responseOf(upload)).toMatchObject({ body: 'too large' })
-  await expect.poll(() => live.inFlight).toBe(0)
+  await expect.poll(() => live.load.inFlight).toBe(0)
 })
 
 test('HTTP/2 - a stopping server sends GOAWAY, and finishes its streams', async () => {
@@ -210,7 +210,7 @@ test('HTTP/2 - survives connections that close in the middle of downloads', { ta
     if (i % 3 === 0) session.destroy()
     else if (i % 3 === 1) for (const stream of streams) stream.destroy()
     else for (const { id } of Object(server).openConnections) Object(server).closeConnection(id)
-    await expect.poll(() => [live.inFlight, Object(server).metrics.totals.requests]).toEqual([0, i + 1])
+    await expect.poll(() => [live.load.inFlight, Object(server).metrics.totals.requests]).toEqual([0, i + 1])
   }
 })
 

@@ -10,7 +10,7 @@ import { onTestFinished, vi } from 'vitest'
 import { packageSite } from '../../../src/cli/deploy/site.ts'
 import { AppContents } from '../../../src/deploy/contents.ts'
 import { DEPLOY_LIMITS, MANIFEST } from '../../../src/deploy/format/index.ts'
-import { serveFile } from '../../../src/deploy/static-files.ts'
+import { inOtherVersion, serveFile } from '../../../src/deploy/static-files.ts'
 import { removeDirectory, temporaryDirectory } from '../../processes/children.ts'
 
 export async function folderWith(files: Record<string, string | Buffer>) {
@@ -37,7 +37,7 @@ export async function siteWith(files, { isApp = true, isStoredBy030 = false, pro
   const dataDir = await folderWith({})
   const chunk = vi.fn(async (_, name) => stored.get(name))
   const contents = new AppContents(Object({ chunk }), 'shop', dataDir)
-  const app = Object({ contents, state: { versions: [] } })
+  const app = Object({ contents, state: { versions: [] }, keptFile: (path) => inOtherVersion(app, path) })
   async function deploy(next) {
     const settings = Object({ files: await folderWith(next), ...project })
     app.manifest = MANIFEST.parse(await packageSite(settings, add))

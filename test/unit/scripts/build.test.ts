@@ -48,7 +48,7 @@ export interface NodeInit extends Settings {}
   'client/replica/worker/sqlite-text.ts': 'export {}\n',
   'client/replica/worker/node.ts': 'export const [Buffer, UnsharedBuffer] = []\n',
   'sql/threads/worker.ts': 'export {}\n',
-  'server/workers/worker.ts': 'export {}\n',
+  'node/io-worker.ts': 'export {}\n',
   'cli/shell/main.ts': 'export {}\n',
   'cli/rqlited/main.ts': 'export {}\n',
   'console/index.html': '<main></main>',

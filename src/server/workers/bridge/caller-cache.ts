@@ -20,7 +20,7 @@ const ENTRIES_MAX = 10_000
 
 export class CallerCache {
   readonly #bridge: Remote<Bridge>
-  readonly #revision: Int32Array | undefined
+  readonly revision: Int32Array | undefined
   readonly #principals = new Map<string, Promise<Principal>>()
   readonly #permissions = new Map<string, Promise<boolean>>()
   #deciders = new WeakMap<Principal, Map<string, Promise<Decider>>>()
@@ -31,7 +31,7 @@ export class CallerCache {
   /** `revision` is the identity service's counter in shared memory. Without it, nothing is cached. */
   constructor(bridge: Remote<Bridge>, revision: Int32Array | undefined) {
     this.#bridge = bridge
-    this.#revision = revision
+    this.revision = revision
   }
 
   /** A cached `IdentityService.authenticate`. */
@@ -108,7 +108,7 @@ export class CallerCache {
 
   /** Changes whenever keys or rights do. */
   get currentRevision(): number {
-    return this.#revision === undefined ? Number.NaN : Atomics.load(this.#revision, 0)
+    return this.revision === undefined ? Number.NaN : Atomics.load(this.revision, 0)
   }
 
   #clearIfStale(): void {

@@ -17,6 +17,8 @@ export interface HttpWorkerData extends PartData, Pick<SharedServer, 'init' | 'c
   /** The common response headers of the main thread's application. */
   readonly headers: Readonly<Record<string, string>>
   readonly settings: unknown
+  /** The settings of the server's interceptor, if it has one. */
+  readonly intercepted: unknown
   readonly logsDebug: boolean
 }
 

@@ -181,11 +181,20 @@ export class HttpWorkerPool implements HttpWorkers {
 
   #add(row: number): void {
     assert(!this.#workers.has(row), 'a worker is only replaced after it has ended')
-    const { open, part, settings, callable } = this.#init
+    const { open, part, settings, intercepted, callable } = this.#init
     const { logger, counts, application, init } = this.#server
     const { headers } = application
     const logsDebug = logger.wantsDebug?.() ?? true
-    const data: HttpWorkerData = { part, thread: row, init, counts, headers, settings, logsDebug }
+    const data: HttpWorkerData = {
+      part,
+      thread: row,
+      init,
+      counts,
+      headers,
+      settings,
+      intercepted,
+      logsDebug,
+    }
     const link = open(data, {
       onMessage: (messages) => {
         for (const message of messages as readonly HttpWorkerMessage[]) this.#receive(worker, message) // from serve.ts

@@ -7,6 +7,7 @@ import {
   ApplicationServer,
   type HttpApplication,
   type HttpHost,
+  type HttpInterceptor,
   type HttpReply,
   type HttpRequest,
   type HttpServerInit,
@@ -35,6 +36,14 @@ export interface HttpWorkerContext {
   readonly counters: Counters
 }
 
+export interface WorkerInterceptor {
+  readonly interceptor: HttpInterceptor
+  /** Called before the server listens. */
+  start(): Promise<void>
+  /** Called after the server's last request. */
+  stop(): void
+}
+
 /**
  * Runs this worker's HTTP server. The callback parameters cannot be part of `data`, because functions cannot be sent
  * between threads.
@@ -44,6 +53,7 @@ export function serveHttp(
   data: HttpWorkerData,
   createApplication: (context: HttpWorkerContext, data: HttpWorkerData) => HttpApplication,
   errorBody?: HttpServerInit['errorBody'],
+  intercept?: (calls: CallClient) => WorkerInterceptor,
 ): void {
   const outbox = new Outbox<HttpWorkerMessage>((messages, transfer) => port.postMessage(messages, transfer))
   const post = outbox.add
@@ -52,8 +62,9 @@ export function serveHttp(
   const main = new ForwardingApplication(post, data.headers)
   const calls = new CallClient(post)
   const create = (host: HttpHost) => createApplication({ main, calls, host, logger, counters }, data)
+  const intercepting = intercept?.(calls)
   const server = new ApplicationServer(
-    { createApplication: create, logger, counters },
+    { createApplication: create, logger, counters, interceptor: intercepting?.interceptor },
     { ...data.init, errorBody },
     new SharedCounts(data.counts, data.thread),
   )
@@ -67,6 +78,7 @@ export function serveHttp(
   }, REPORT_MS)
   const stop = async (): Promise<void> => {
     await server.stop()
+    intercepting?.stop()
     clearInterval(reporting)
     report()
     post({ kind: 'stopped' })
@@ -83,7 +95,8 @@ export function serveHttp(
     }
   })
   port.on('close', () => void stop())
-  server.start().then(
+  const starting = intercepting?.start().then(() => server.start()) ?? server.start()
+  starting.then(
     () => post({ kind: 'listening' }),
     (error: unknown) => post({ kind: 'listening', error: errorMessage(error) }),
   )
