@@ -134,6 +134,13 @@ export interface ClusterService {
    */
   removeNode(id: string, options?: CallOptions): Promise<Removed>
   /**
+   * Makes a read replica a voter, and resolves once it has caught up and votes. Idempotent. Rejects as `removeNode`
+   * does, or with `NODE_UNKNOWN`. A node that does not respond is rejected with `RAFT_CONFIG_REJECTED`.
+   */
+  promote(id: string, options?: CallOptions): Promise<{ readonly servedBy: string }>
+  /** Makes a voter a read replica. Idempotent. Rejects as `removeNode` does, or with `NODE_UNKNOWN`. */
+  demote(id: string, options?: CallOptions): Promise<{ readonly servedBy: string }>
+  /**
    * Finalizes an upgrade: new features become available, and members can no longer be downgraded. Idempotent. Rejects
    * with:
    * - `CLUSTER_VERSION_MIXED` (not-applied, retryable): a member runs an older version, or does not respond;

@@ -80,6 +80,8 @@ export interface DataDir {
   readonly replayProgress: PeerBookStore
   /** Why this directory was found to be a stale copy, if it was. */
   readonly rejectedCopy: PeerBookStore
+  /** The role that this node has last asked its cluster for, see `contact.ts`. */
+  readonly askedRole: PeerBookStore
   /** This node's copy of the secret for joining. */
   readonly clusterSecret: PeerBookStore
   /** Earlier secrets that a setting has replaced, without a rotation. */
@@ -130,7 +132,10 @@ export class MemoryDataDir {
 /** Kept outside `MemoryDataDir`, whose fields are public. */
 const memoryStores = new WeakMap<
   MemoryDataDir,
-  Pick<DataDir, 'failedEntry' | 'firstSecret' | 'publishedTopics' | 'rejectedCopy' | 'replayProgress'>
+  Pick<
+    DataDir,
+    'askedRole' | 'failedEntry' | 'firstSecret' | 'publishedTopics' | 'rejectedCopy' | 'replayProgress'
+  >
 >()
 
 export async function openDataDir(
@@ -204,6 +209,7 @@ async function openDirectory(
       olderSettings: textFile(join(path, 'settings.json')),
       failedEntry: textFile(failedEntryFile),
       replayProgress: textFile(replayFile),
+      askedRole: textFile(join(path, 'role')),
       rejectedCopy: textFile(join(path, REJECTED_COPY_FILE_NAME)),
       clusterSecret: textFile(join(path, CLUSTER_SECRET_FILE_NAME)),
       replacedSecrets: textFile(join(path, `${CLUSTER_SECRET_FILE_NAME}.replaced`)),
@@ -237,6 +243,7 @@ async function openMemory(memory: MemoryDataDir): Promise<DataDir> {
   const log = new SegmentDirectory({ files: createMemoryFiles({ disk: memory.disk }) }, { groupId: GROUP })
   if (!(await log.open())) await log.commitLog([])
   const stores = memoryStores.get(memory) ?? {
+    askedRole: memoryStore(),
     failedEntry: memoryStore(),
     firstSecret: memoryStore(),
     publishedTopics: memoryStore(),

@@ -307,7 +307,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     const isRestart = stored?.clusterId !== undefined
     const contact = this.#keepInTouch(
       { network, driver, consensus, cluster, reach: services.reach },
-      { self, clusterId, secret, dataDir: dataDir.location },
+      { self, clusterId, secret, dataDir: dataDir.location, askedRole: dataDir.askedRole },
       { isRestart, isRecovered: ancestors.length > 0 },
     )
     void rollCall.run(consensus, self, clusterId, signal)
@@ -334,7 +334,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
   /** Tracks this node's membership as the cluster reports it, and announces the node's address after a restart. */
   #keepInTouch(
     components: Omit<ContactComponents, 'logger'>,
-    where: Pick<ContactInit, 'self' | 'clusterId' | 'secret' | 'dataDir'>,
+    where: Pick<ContactInit, 'self' | 'clusterId' | 'secret' | 'dataDir' | 'askedRole'>,
     { isRestart, isRecovered }: { readonly isRestart: boolean; readonly isRecovered: boolean },
   ): Contact {
     const { discoverAddresses, joinAddresses, bootstrapExpect } = this.#init

@@ -82,6 +82,8 @@ const TABLES = {
   cluster: {
     transferLeadership: [known(`${CALL} to`)],
     removeNode: [_, CALL_OPTIONS],
+    promote: [_, CALL_OPTIONS],
+    demote: [_, CALL_OPTIONS],
     backup: [CALL_OPTIONS],
     restore: [_, known(`${CALL} replace access`)],
     branch: [_, _, known(`${CALL} replace`)],

@@ -4,6 +4,7 @@ import { expandEnvironment } from '../../base/index.ts'
 import {
   duration,
   type Environment,
+  fields,
   parseServiceConfig,
   readServiceFile,
   version,
@@ -93,15 +94,30 @@ const BACKUP_FIELDS = {
   take_over: z.string({ error: 'must be the id of a cluster' }).optional(),
 }
 
+const RESTORE_FIELDS = {
+  version: version(),
+  timeout: duration().optional(),
+  continue_on_failure: flag(false),
+  // An extension; rqlite ignores it.
+  key_file: z.string({ error: 'must be the path of a file' }).optional(),
+}
+
+/** One file may serve both purposes, so each ignores the other's fields. */
+function ignored(other: object): Record<never, never> {
+  return Object.fromEntries(Object.keys(other).map((name) => [name, z.unknown().optional()]))
+}
+const FOR_BACKUP = { ...ignored(RESTORE_FIELDS), ...BACKUP_FIELDS }
+const FOR_RESTORE = { ...ignored({ ...BACKUP_FIELDS, keep: 0 }), ...RESTORE_FIELDS }
+
 const BACKUP_SCHEMA = fileOrBucket(
-  z.object({
-    ...BACKUP_FIELDS,
+  fields({
+    ...FOR_BACKUP,
     type: z.literal('file'),
     // An extension; rqlite ignores it.
     keep: z.int({ error: KEEP_WANTED }).min(1, { error: KEEP_WANTED }).optional(),
-    sub: z.object(FILE_SUB, { error: 'must be an object with "dir" and "name"' }),
+    sub: fields(FILE_SUB, 'must be an object with "dir" and "name"'),
   }),
-  { ...BACKUP_FIELDS, keep: z.undefined({ error: NEVER_KEPT }).optional() },
+  { ...FOR_BACKUP, keep: z.undefined({ error: NEVER_KEPT }).optional() },
 ).superRefine((file, context) => {
   if (file.sqlite === false && !file.full)
     context.addIssue({ code: 'custom', path: ['sqlite'], message: 'needs "full", or nothing would be saved' })
@@ -113,21 +129,13 @@ const BACKUP_SCHEMA = fileOrBucket(
     context.addIssue({ code: 'custom', path: ['keep'], message: 'goes with "timestamp": true only' })
 })
 
-const RESTORE_FIELDS = {
-  version: version(),
-  timeout: duration().optional(),
-  continue_on_failure: flag(false),
-  // An extension; rqlite ignores it.
-  key_file: z.string({ error: 'must be the path of a file' }).optional(),
-}
-
 const RESTORE_SCHEMA = fileOrBucket(
-  z.object({
-    ...RESTORE_FIELDS,
+  fields({
+    ...FOR_RESTORE,
     type: z.literal('file'),
-    sub: z.object(FILE_SUB, { error: 'must be an object with "dir"' }),
+    sub: fields(FILE_SUB, 'must be an object with "dir"'),
   }),
-  RESTORE_FIELDS,
+  FOR_RESTORE,
 )
 
 /** Parses the backup configuration, expanding `$NAME` and `${NAME}` from `env`. Throws `SERVICE_CONFIG_INVALID`. */

@@ -1,13 +1,15 @@
 /** Backup locations, in the format of rqlite's configuration files. */
 import { posix } from 'node:path'
 import { z } from 'zod'
-import { type Environment, invalid } from '../../base/system/index.ts'
+import { type Environment, fields, invalid } from '../../base/system/index.ts'
 import { type AwsKeysSource, awsKeysSource } from './aws-keys-source.ts'
 
 /** Ends the name of the off-site archive's folder. */
 export const ARCHIVE_SUFFIX = '.archive'
 
 const DEFAULT_REGION = 'us-east-1'
+const S3_ENCRYPTIONS = ['AES256', 'aws:kms', 'aws:kms:dsse'] as const
+const KMS_KEY_NAME = /^projects\/[^/]+\/locations\/[^/]+\/keyRings\/[^/]+\/cryptoKeys\/[^/]+$/
 const TYPE_WANTED = 'use "file", "s3" or "gcs"'
 
 /** Amazon S3, or an S3-compatible object store. */
@@ -27,6 +29,9 @@ export interface S3Config {
   readonly path: string
   /** Put the bucket into the path of URLs instead of the host name. @default false */
   readonly forcePathStyle?: boolean | undefined
+  /** How the store encrypts uploads. @default as the bucket says */
+  readonly serverSideEncryption?: (typeof S3_ENCRYPTIONS)[number] | undefined
+  readonly kmsKeyId?: string | undefined
 }
 
 /** Google Cloud Storage. */
@@ -39,6 +44,8 @@ export interface GcsConfig {
   readonly name: string
   /** JSON file with the key of a service account. */
   readonly credentialsPath: string
+  /** The Cloud KMS key that encrypts uploads. @default as the bucket says */
+  readonly kmsKeyName?: string | undefined
 }
 
 export type StorageConfig = S3Config | GcsConfig
@@ -68,7 +75,7 @@ const endpointUrl = () =>
 const objectKey = () =>
   requiredText('the name of an object').refine((name) => !name.endsWith('/'), { error: 'must not end in /' })
 
-const S3_SUB = z.object(
+const S3_SUB = fields(
   {
     access_key_id: optionalText(),
     secret_access_key: optionalText(),
@@ -77,11 +84,18 @@ const S3_SUB = z.object(
     bucket: requiredText('the name of a bucket'),
     path: objectKey(),
     force_path_style: z.boolean({ error: 'must be true or false' }).nullish(),
+    server_side_encryption: z
+      .enum(['', ...S3_ENCRYPTIONS], { error: `must be one of ${S3_ENCRYPTIONS.join(', ')}` })
+      .nullish(),
+    sse_kms_key_id: optionalText(),
   },
-  { error: 'must be an object with "bucket" and "path"' },
-)
+  'must be an object with "bucket" and "path"',
+).refine((sub) => !sub.sse_kms_key_id || sub.server_side_encryption?.startsWith('aws:kms'), {
+  path: ['sse_kms_key_id'],
+  error: 'needs "server_side_encryption": "aws:kms"',
+})
 
-const GCS_SUB = z.object(
+const GCS_SUB = fields(
   {
     endpoint: endpointUrl(),
     // Only needed to create buckets, which this program does not do.
@@ -89,20 +103,23 @@ const GCS_SUB = z.object(
     bucket: requiredText('the name of a bucket'),
     name: objectKey(),
     credentials_path: requiredText('the path of a JSON file with the key of a service account'),
+    kms_key_name: optionalText().refine((name) => name === undefined || KMS_KEY_NAME.test(name), {
+      error: 'must be like projects/P/locations/L/keyRings/R/cryptoKeys/K',
+    }),
   },
-  { error: 'must be an object with "bucket", "name" and "credentials_path"' },
+  'must be an object with "bucket", "name" and "credentials_path"',
 )
 
 /**
  * Builds the schema of a configuration document. The document's `type` (file, s3 or gcs) determines the shape of its
- * `sub` field. `file` is the complete schema for the type file; `fields` are extra fields for the other two types.
+ * `sub` field. `file` is the complete schema for the type file; `common` are extra fields for the other two types.
  */
 export function fileOrBucket<
   File extends z.ZodObject<{ type: z.ZodLiteral<'file'> }>,
   Fields extends z.ZodRawShape,
->(file: File, fields: Fields) {
-  const s3 = z.object({ ...fields, type: z.literal('s3'), sub: S3_SUB })
-  const gcs = z.object({ ...fields, type: z.literal('gcs'), sub: GCS_SUB })
+>(file: File, common: Fields) {
+  const s3 = fields({ ...common, type: z.literal('s3'), sub: S3_SUB })
+  const gcs = fields({ ...common, type: z.literal('gcs'), sub: GCS_SUB })
   return z.discriminatedUnion('type', [file, s3, gcs], {
     error: ({ input }) => {
       if (typeof input !== 'object' || input === null || Array.isArray(input)) return 'it must be an object'
@@ -119,8 +136,8 @@ type BucketDocument =
 /** The bucket location in a configuration document. Throws `SERVICE_CONFIG_INVALID`, naming the document as `what`. */
 export function bucketIn(what: string, { type, sub }: BucketDocument, env: Environment): StoreLocation {
   if (type === 's3') return { directory: '', name: sub.path, storage: s3Config(what, sub, env) }
-  const { bucket, name, credentials_path: credentialsPath, endpoint } = sub
-  return { directory: '', name, storage: { type, bucket, name, credentialsPath, endpoint } }
+  const { bucket, name, credentials_path: credentialsPath, endpoint, kms_key_name: kmsKeyName } = sub
+  return { directory: '', name, storage: { type, bucket, name, credentialsPath, endpoint, kmsKeyName } }
 }
 
 /** Builds the S3 configuration. Credentials missing from the file are looked up as the AWS tools do. */
@@ -144,6 +161,8 @@ function s3Config(what: string, sub: z.output<typeof S3_SUB>, env: Environment):
     ...(hasKeys && sessionToken !== undefined && { sessionToken }),
     endpoint: sub.endpoint,
     ...(sub.force_path_style === true && { forcePathStyle: true }),
+    serverSideEncryption: sub.server_side_encryption || undefined,
+    kmsKeyId: sub.sse_kms_key_id,
   }
 }
 

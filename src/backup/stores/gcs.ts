@@ -111,7 +111,8 @@ export class GcsLibrary implements StorageLibrary {
 
   async #file(name: string): Promise<File> {
     this.#storage ??= this.#open()
-    return (await this.#storage).bucket(this.#config.bucket).file(name)
+    const { bucket, kmsKeyName } = this.#config
+    return (await this.#storage).bucket(bucket).file(name, { ...(kmsKeyName && { kmsKeyName }) })
   }
 
   async #open(): Promise<Storage> {

@@ -67,6 +67,8 @@ export class S3Library implements StorageLibrary {
       ...this.#object(name),
       Body,
       ContentType: 'application/octet-stream',
+      ServerSideEncryption: this.#config.serverSideEncryption,
+      SSEKMSKeyId: this.#config.kmsKeyId,
       ...(id !== undefined && { Metadata: { [ID_KEY]: id } }),
       ...(expected === null ? { IfNoneMatch: '*' } : expected && { IfMatch: expected }),
     }

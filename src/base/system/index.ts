@@ -42,6 +42,7 @@ export { abortable, BackgroundJob, pause, repeat } from './repeat.ts'
 export {
   duration,
   type Environment,
+  fields,
   invalid,
   parseServiceConfig,
   readServiceFile,

@@ -5,6 +5,7 @@ import { decodeText } from '../decode-text.ts'
 import { parseDuration, timerMs } from '../duration.ts'
 import { DebrosError, errorMessage } from '../errors.ts'
 import { parseWrittenJson } from '../json-reader.ts'
+import { suggest } from '../suggest.ts'
 
 export type Environment = Readonly<Record<string, string | undefined>>
 
@@ -26,6 +27,17 @@ export const duration = () =>
 /** The schema of the optional `version` field. Version 1 is the only format, but 0 is accepted too. */
 export const version = () => z.literal([0, 1], { error: 'must be 1' }).optional()
 
+/** The schema of an object that rejects unknown fields: a misspelt one might have asked for encryption. */
+export function fields<Shape extends z.ZodRawShape>(shape: Shape, wanted = 'it must be an object') {
+  const describe = (name: string): string => {
+    const meant = suggest(name, Object.keys(shape))
+    return `has the unknown field ${JSON.stringify(name)}${meant ? `: did you mean "${meant}"?` : ''}`
+  }
+  return z.strictObject(shape, {
+    error: (issue) => (issue.code === 'unrecognized_keys' ? issue.keys.map(describe).join('; ') : wanted),
+  })
+}
+
 /** Reads a configuration file as text. Throws `SERVICE_CONFIG_INVALID`, naming the file as `what`. */
 export async function readServiceFile(what: string, path: string): Promise<string> {
   try {
@@ -35,10 +47,7 @@ export async function readServiceFile(what: string, path: string): Promise<strin
   }
 }
 
-/**
- * Reads a JSON document. `what` names it in messages. Unknown fields are ignored, because other versions may know them.
- * Throws `SERVICE_CONFIG_INVALID` with a list of all problems.
- */
+/** Reads a JSON document. `what` names it in messages. Throws `SERVICE_CONFIG_INVALID` with a list of all problems. */
 export function parseServiceConfig<T extends z.ZodType>(what: string, text: string, schema: T): z.output<T> {
   let document: unknown
   try {
@@ -48,8 +57,8 @@ export function parseServiceConfig<T extends z.ZodType>(what: string, text: stri
   }
   const parsed = schema.safeParse(document)
   if (parsed.success) return parsed.data
-  const problems = parsed.error.issues.map(({ path, message }) =>
-    path.length === 0 ? message : `${path.join('.')} ${message}`,
+  const problems = parsed.error.issues.map(({ path, message, code }) =>
+    path.length === 0 && code !== 'unrecognized_keys' ? message : `${path.join('.') || 'it'} ${message}`,
   )
   throw invalid(what, problems.join('; '))
 }

@@ -92,6 +92,11 @@ export class Endpoint {
     )
   }
 
+  /** At the host that is tried first. */
+  urlOf(path: string): string {
+    return new URL(`${this.scheme}://${this.host}${this.#init.prefix}${path}`).href
+  }
+
   get scheme(): string {
     return this.#init.scheme
   }

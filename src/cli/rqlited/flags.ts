@@ -45,6 +45,8 @@ const FLAGS = {
   'http-adv-addr': text('HTTP API', 'advertised HTTP address (if unset: -http-addr)'),
   'http-allow-origin': text('HTTP API', 'browser origin allowed to call the API (CORS); * for any'),
 
+  'http-pprof': bool('HTTP API', "serve Go's profiles", { noEffect: `there are none; ${PROFILE}` }),
+
   'http-cert': text('HTTP API', 'X.509 certificate; enables HTTPS'),
   'http-key': text('HTTP API', 'private key for -http-cert'),
   'http-ca-cert': text('HTTP API', 'CA certificate for verifying clients'),
@@ -76,12 +78,25 @@ const FLAGS = {
   'cluster-connect-timeout': duration('Nodes', 'timeout for connecting to another node', 30_000, {
     noEffect: 'connecting to another node has its own time limit, and is retried',
   }),
+  'node-max-request-size': int('Nodes', 'largest request between nodes, in bytes', 1_073_741_824, {
+    noEffect: 'each kind of request between nodes has a fixed, lower limit, and large data is sent in parts',
+  }),
   'extensions-path': text('Database', 'SQLite extensions to load', {
     refused: 'SQLite runs as WebAssembly here, which cannot load native extensions',
   }),
   'auto-backup': text('Database', 'file with the configuration of automatic backups'),
   'auto-restore': text('Database', 'file that names a backup to restore into a new cluster'),
   'cdc-config': text('Database', 'change data capture: destination URL or configuration file'),
+  'cdc-as': text('Database', 'user of the -auth file for CDC between nodes', {
+    noEffect: 'the progress of CDC is in the Raft log, so nodes need no user for it',
+  }),
+  'query-log': text(
+    'Database',
+    'log statements: all with "stderr", or the slow ones with a configuration file',
+    {
+      differs: 'values are left out, and a write is logged on the leader alone',
+    },
+  ),
   'read-timeout': duration('Database', 'read timeout; 0: no limit', 30_000, {
     differs: 'not in rqlite',
   }),
@@ -97,6 +112,9 @@ const FLAGS = {
   'write-queue-capacity': int('Queued writes', 'maximum queued requests', 1_024),
   'write-queue-batch-size': int('Queued writes', 'maximum requests per batch', 128),
   'write-queue-timeout': duration('Queued writes', 'how long a batch waits for more requests', 50),
+  'write-queue-retry': int('Queued writes', 'how often to retry a batch', 1, {
+    noEffect: 'a batch is retried until the cluster takes it, and is still applied only once',
+  }),
   'write-queue-tx': bool('Queued writes', 'write each batch as one transaction'),
 
   'raft-heartbeat-timeout': duration(
@@ -130,7 +148,7 @@ const FLAGS = {
     4_194_304,
     { differs: 'in rqlite: 4 MiB of its WAL' },
   ),
-  'raft-snap-int': duration('Raft', 'how often to check whether a snapshot is due', 10_000, {
+  'raft-snap-int': duration('Raft', 'how often to check whether a snapshot is due', 5_000, {
     noEffect: 'a snapshot is taken as soon as it is due',
   }),
   'compress-snap-transport': bool('Raft', 'compress snapshots in transit', {

@@ -19,6 +19,7 @@ import { usageText } from './flags.ts'
 import { LeaderDiscovery, whereIs } from './leader-discovery.ts'
 import { consulStore, etcdStore } from './leader-stores.ts'
 import { OPEN_CLUSTER_SECRET, rqlitedHttpInit, rqlitedNodeInit } from './node-init.ts'
+import { readQueryLog } from './query-log.ts'
 
 /** Environment variables for settings that rqlite has no flag for. They mean the same as for `debros node`. */
 const ENVIRONMENT = [
@@ -92,6 +93,7 @@ async function startRqlited(
     // The first node gets no discovery, because it bootstraps the cluster instead of joining.
     node: {
       ...rqlitedNodeInit(line, { ...context, discovery: leaders?.isFirst ? undefined : discovery }),
+      slowStatementMs: await readQueryLog(line.values['query-log']),
       rereadClusterSecret: async () => (await readClusterSecret({ ...config, dataDir: line.dataDir }))?.value,
     },
     http: rqlitedHttpInit(line, { build, discovery }),

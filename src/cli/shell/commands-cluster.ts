@@ -1,5 +1,6 @@
 /** Dot commands that show the state of the cluster, and change its members, leader and snapshots. */
 
+import { spawn } from 'node:child_process'
 import { open } from 'node:fs/promises'
 import { errorMessage } from '../../base/index.ts'
 import { currentTunnel } from '../connect/tunnel.ts'
@@ -90,6 +91,21 @@ export const CLUSTER_COMMANDS: readonly DotCommand[] = [
       await session.confirm(`node ${id} is no longer a member`)
     },
   },
+  voteCommand('promote', 'voter'),
+  voteCommand('demote', 'read replica'),
+  {
+    name: '.web',
+    summary: "Open the connected node's console in a browser",
+    run: async (session) => {
+      const url = session.endpoint.urlOf('console/')
+      await session.printLine(`opening ${url}`)
+      const program = process.platform === 'darwin' ? 'open' : 'xdg-open'
+      // Without a desktop, the printed URL is all that the user gets.
+      spawn(program, [url], { stdio: 'ignore', detached: true })
+        .on('error', () => {})
+        .unref()
+    },
+  },
   {
     name: '.stepdown',
     usage: '[NODEID]',
@@ -127,6 +143,26 @@ export const CLUSTER_COMMANDS: readonly DotCommand[] = [
     },
   },
 ]
+
+function voteCommand(path: 'promote' | 'demote', role: string): DotCommand {
+  return {
+    name: `.${path}`,
+    usage: 'NODEID',
+    summary: `Make node NODEID a ${role}`,
+    run: async (session, args) => {
+      const { endpoint, signal } = session
+      const id = args.required(`the ID of the node to ${path}`)
+      await askText(endpoint, {
+        method: 'POST',
+        path,
+        headers: JSON_BODY,
+        body: JSON.stringify({ id }),
+        signal,
+      })
+      await session.confirm(`node ${id} is now a ${role}`)
+    },
+  }
+}
 
 async function ask(
   { endpoint, signal }: ShellSession,

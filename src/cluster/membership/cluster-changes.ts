@@ -1,12 +1,13 @@
 /**
- * Carries out operators' requests to the leader: transferring leadership, removing a node, and finalising an upgrade.
+ * Carries out operators' requests to the leader: transferring leadership, changing a member, and finalising an upgrade.
  * Any node accepts these requests and forwards them to the leader.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Authorizer } from '../../api/access/index.ts'
 import type { CallOptions, ClusterService, Removed, TransferOptions, Transferred } from '../../api/index.ts'
-import { DebrosError, errorMessage, type Logger, NEWEST_LEVEL } from '../../base/index.ts'
+import { DebrosError, errorMessage, hasErrorCode, type Logger, NEWEST_LEVEL } from '../../base/index.ts'
 import type { PeerAddress, Rpc } from '../../p2p/index.ts'
+import type { ConfigChange } from '../../raft/index.ts'
 import {
   checkName,
   decodeFrame,
@@ -25,6 +26,10 @@ import { askNodeInfo } from './node-info.ts'
 const TRANSFER = 'cluster/transfer'
 const REMOVE = 'cluster/remove'
 const FINALIZE = 'cluster/finalize'
+
+const VOTE_CHANGES = { promote: 'cluster/promote', demote: 'cluster/demote' } as const
+
+type VoteChange = keyof typeof VOTE_CHANGES
 
 const POLL_MS = 10
 
@@ -66,6 +71,13 @@ export class ClusterChanges {
       const removed = await this.#remove(checkName(id, 'node id'), { timeoutMs, signal })
       return RemoveResponse.encode({ removed })
     })
+    for (const change of ['promote', 'demote'] as const)
+      components.rpc.handle(VOTE_CHANGES[change], 'member', async (bytes, { signal }) => {
+        const { id, timeoutMs, ...caller } = decodeFrame('vote request', () => RemoveRequest.decode(bytes))
+        checkCaller(components.authorizer, caller, [change], `${change} node`)
+        await this.#changeVote(change, checkName(id, 'node id'), { timeoutMs, signal })
+        return new Uint8Array(0)
+      })
     components.rpc.handle(FINALIZE, 'member', async (bytes, { signal }) => {
       const { timeoutMs, ...caller } = decodeFrame('finalize request', () => FinalizeRequest.decode(bytes))
       checkCaller(components.authorizer, caller, ['leader-ops'], 'finalize')
@@ -99,6 +111,24 @@ export class ClusterChanges {
         const { removed } = RemoveResponse.decode(response)
         if (id !== this.#init.selfId) await this.#awaitHere(limits)
         return { removed, servedBy: leader.address }
+      },
+    })
+  }
+
+  /** See {@link ClusterService.promote} and {@link ClusterService.demote}. */
+  async changeVote(change: VoteChange, id: string, options: CallOptions): Promise<{ servedBy: string }> {
+    return await this.#onLeader(options, {
+      local: async (limits) => {
+        await this.#changeVote(change, id, limits)
+        return { servedBy: this.#init.servedBy() }
+      },
+      remote: async (leader, head, limits) => {
+        const request = RemoveRequest.encode({ id, ...head })
+        await this.#call(leader, VOTE_CHANGES[change], request, limits).catch((error: unknown) => {
+          throw hasErrorCode(error, 'RPC_METHOD_UNKNOWN') ? oldLeader() : error
+        })
+        await this.#awaitHere(limits)
+        return { servedBy: leader.address }
       },
     })
   }
@@ -212,7 +242,7 @@ export class ClusterChanges {
       if (consensus.config.members.some((member) => member.id === id)) {
         await this.checkLeaving(id, remaining)
         if (id === this.#init.selfId) await this.#stepDownForRemoval(remaining)
-        if (await this.#tryRemove(id, remaining, deadlineMs)) {
+        if (await this.#tryChange({ type: 'remove', id }, remaining, deadlineMs)) {
           logger.info({ id }, `node ${id} was removed from the cluster`)
           return true
         }
@@ -225,10 +255,39 @@ export class ClusterChanges {
     }
   }
 
-  /** Attempts the removal. Returns false if another membership change must finish first. */
-  async #tryRemove(id: string, limits: CallLimits, deadlineMs: number): Promise<boolean> {
+  /** Runs on the leader. A promotion only records the wish: Raft gives the vote once the node has caught up. */
+  async #changeVote(change: VoteChange, id: string, limits: CallLimits): Promise<void> {
+    const { consensus, logger } = this.#components
+    const deadlineMs = performance.now() + limits.timeoutMs
+    const voter = change === 'promote'
+    for (let isRecorded = false; ; await sleep(POLL_MS)) {
+      const remaining = { ...limits, timeoutMs: Math.max(1, deadlineMs - performance.now()) }
+      if (!consensus.isLeader) throw notLeader()
+      const { members, voters } = consensus.config
+      const member = members.find((one) => one.id === id)
+      if (member === undefined) throw unknownNode()
+      const hasVote = voters.includes(id)
+      if (member.voter === voter && hasVote === voter && consensus.configCommitted) return
+      if (member.voter !== voter || (hasVote && !voter)) {
+        if (isRecorded) throw rejected(`another request has changed node ${id} meanwhile`, true)
+        if (voter && !(await this.#responsiveMembers(remaining)).has(id))
+          throw rejected(`node ${id} does not respond; start it first`, true)
+        if (!voter) await this.checkLeaving(id, remaining)
+        if (!voter && id === this.#init.selfId) await this.#stepDownForRemoval(remaining)
+        // The member may have been removed or have moved during those checks.
+        if (!consensus.config.members.includes(member)) continue
+        const wish = { type: 'add', member: { ...member, voter } } as const
+        isRecorded = await this.#tryChange(voter ? wish : { type: 'demote', id }, remaining, deadlineMs)
+        if (isRecorded) logger.info({ id }, `node ${id} was ${change}d on request`)
+      } else if (limits.signal?.aborted) throw callAborted('unknown', limits.signal.reason)
+      else if (performance.now() > deadlineMs) throw callTimeout(limits.timeoutMs, 'unknown')
+    }
+  }
+
+  /** Returns false if another membership change must finish first. */
+  async #tryChange(change: ConfigChange, limits: CallLimits, deadlineMs: number): Promise<boolean> {
     try {
-      await this.#components.consensus.changeMembership([{ type: 'remove', id }], limits)
+      await this.#components.consensus.changeMembership([change], limits)
       return true
     } catch (error) {
       const mayWait = error instanceof DebrosError && error.code === 'RAFT_CONFIG_REJECTED' && error.retryable
@@ -261,7 +320,7 @@ export class ClusterChanges {
     const { voters } = consensus.config
     if (!voters.includes(id)) return
     const staying = voters.filter((voter) => voter !== id)
-    if (staying.length === 0) throw rejected('the last voter cannot be removed', false)
+    if (staying.length === 0) throw rejected('the last voter cannot be removed or demoted', false)
     // The leader's record of who responds can be two election timeouts old, so also ask each member now.
     const answering = await this.#responsiveMembers(limits)
     const silent = staying.filter((voter) => !consensus.hears(voter) || !answering.has(voter))

@@ -3,6 +3,7 @@ import type { Credentials } from '../../api/access/index.ts'
 import type { Detached } from '../../api/index.ts'
 import { DebrosError, errorMessage, hasErrorCode, type Logger } from '../../base/index.ts'
 import { pause } from '../../base/system/index.ts'
+import type { PeerBookStore } from '../../p2p/index.ts'
 import { type JoinClientComponents, requestJoin } from '../../p2p/index.ts'
 import { type Member, type RaftDriver, StaleCopyError } from '../../raft/index.ts'
 import type { Consensus } from '../consensus.ts'
@@ -40,6 +41,8 @@ export interface ContactInit {
   readonly electionTimeoutMs: number
   /** Where this node keeps its data, for messages. */
   readonly dataDir: string
+  /** A restart asks for the configured role only if that has changed, so that it undoes no promotion or demotion. */
+  readonly askedRole: PeerBookStore
   /** Called if this node turns out to be a copy of a running member, or to have been replaced. It must stop. */
   readonly onDuplicate: (error: StaleCopyError) => void
   readonly signal: AbortSignal
@@ -52,6 +55,7 @@ export class Contact {
   /** Set while this node is rejoining. During a rejoin, there is no need to report that the node was removed. */
   #rejoining = false
   #isAnnouncing = false
+  #keepsRole = true
   readonly #answered = Promise.withResolvers<void>()
   #reported: Detached['reason'] | undefined
   /** The rejections already logged, and the addresses already logged as belonging to another cluster. */
@@ -70,7 +74,14 @@ export class Contact {
     this.#rejoining = rejoin
     if (!rejoin) this.#answered.resolve()
     this.#isAnnouncing = true
-    await this.#announce(rejoin)
+    const { askedRole, self } = this.#init
+    const roleOf = ({ voter }: Member): string => (voter ? 'voter\n' : 'non-voter\n')
+    const stored = await askedRole.read().catch(() => roleOf(self))
+    const before = stored ?? roleOf(this.#known() ?? self)
+    this.#keepsRole = !rejoin || before === roleOf(self)
+    const asked = (await this.#announce(rejoin)) && rejoin ? roleOf(self) : before
+    // If this fails, the next start asks again.
+    if (asked !== stored) await askedRole.write(asked).catch(() => {})
     this.#isAnnouncing = false
     this.#answered.resolve()
     this.#rejoining = false
@@ -84,7 +95,8 @@ export class Contact {
     return this.#answered.promise
   }
 
-  async #announce(rejoin: boolean): Promise<void> {
+  /** Returns whether the cluster has accepted. */
+  async #announce(rejoin: boolean): Promise<boolean> {
     const { signal, joinIntervalMs } = this.#init
     let due = rejoin
     while (!signal.aborted && (due || this.#hasMoved())) {
@@ -100,12 +112,13 @@ export class Contact {
             fields,
             'the cluster rejected the address or role of this node; fix the configuration and restart it',
           )
-          return
+          return false
         }
         this.#logAnnounceFailure(error)
         await this.#untilLeader(joinIntervalMs)
       }
     }
+    return !signal.aborted
   }
 
   /**
@@ -153,9 +166,8 @@ export class Contact {
     const { consensus } = this.#components
     const { self } = this.#init
     const known = this.#known()
-    // Request the configured voter status only when rejoining through a join address. Otherwise, keep the status that
-    // the membership lists for this node.
-    const member = rejoin || known === undefined ? self : { ...self, voter: known.voter }
+    // The local membership may be outdated, so the leader decides again. Older leaders go by this value.
+    const member = this.#keepsRole && known !== undefined ? { ...self, voter: known.voter } : self
     if (consensus.isLeader) await this.#changeSelf(member, known)
     else await this.#joinThroughAny(member, rejoin)
   }
@@ -183,7 +195,8 @@ export class Contact {
     const { clusterId, signal, joinCredentials: credentials } = this.#init
     const secret = this.#init.secret.required()
     const { id: nodeId, address, voter } = member
-    const request = { nodeId, address, voter, clusterId, ...(credentials && { credentials }) }
+    const keepsRole = this.#keepsRole
+    const request = { nodeId, address, voter, keepsRole, clusterId, ...(credentials && { credentials }) }
     let failure: unknown = new Error('there is nobody to ask')
     const leader = driver.config.members.find(({ id }) => id === driver.leader)?.address
     const others = await this.#addressesToQuery()
@@ -234,7 +247,7 @@ export class Contact {
     const leader = this.#others().find(({ id }) => id === driver.leader)
     if (known === undefined || !this.#hasMoved()) return
     if (leader === undefined) return await this.#changeSelf({ ...self, voter: known.voter }, known)
-    const request = { nodeId: self.id, address: self.address, voter: known.voter, clusterId }
+    const request = { nodeId: self.id, address: self.address, voter: known.voter, keepsRole: true, clusterId }
     await askOnce(network, { secret: secret.required(), signal, request }, leader.address)
   }
 

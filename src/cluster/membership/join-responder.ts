@@ -178,7 +178,7 @@ export class JoinResponder {
       await this.#forget(known, wanted)
       await this.#add(wanted)
     } else {
-      await this.#renew(known, wanted, request)
+      await this.#renew(known, request.keepsRole ? { ...wanted, voter: known.voter } : wanted, request)
     }
     return this.#accepted()
   }

@@ -5,6 +5,7 @@ import { expandEnvironment, withDefaults } from '../../base/index.ts'
 import {
   duration,
   type Environment,
+  fields,
   invalid,
   parseServiceConfig,
   readServiceFile,
@@ -77,36 +78,32 @@ const TLS_MEMBERS = {
   insecure_skip_verify: flag(),
 }
 
-const SCHEMA = z
-  .object(
-    {
-      endpoint: text().default(''),
-      log_only: flag(),
-      service_id: text().optional(),
-      row_ids_only: flag(),
-      table_filter: text().optional(),
-      tls: z.object(TLS_MEMBERS, { error: 'must be an object' }).nullish(),
-      ...TLS_MEMBERS, // older versions have the TLS fields at the top level
-      max_batch_size: count(0, BATCH_SIZE_MAX).optional(),
-      max_batch_delay: duration().optional(),
-      transmit_timeout: duration().optional(),
-      transmit_max_retries: count(0, Number.MAX_SAFE_INTEGER).nullish(),
-      transmit_retry_policy: z.unknown().optional(), // used to be ignored, so any value is accepted
-      transmit_min_backoff: duration().optional(),
-      transmit_max_backoff: duration().optional(),
-    },
-    { error: 'it must be an object' },
-  )
-  .superRefine(({ endpoint, log_only, table_filter, tls, cert_file, key_file }, context) => {
-    const problem = (member: string, message: string): void =>
-      context.addIssue({ code: 'custom', path: [member], message })
-    if (log_only !== true && !isDestination(endpoint)) problem('endpoint', ENDPOINT_WANTED)
-    const filterProblem = table_filter === undefined ? undefined : checkTableFilter(table_filter)
-    if (filterProblem !== undefined) problem('table_filter', filterProblem)
-    if (((tls?.cert_file ?? cert_file) === undefined) !== ((tls?.key_file ?? key_file) === undefined)) {
-      problem('tls', 'must have both cert_file and key_file, or neither')
-    }
-  })
+const SCHEMA = fields({
+  endpoint: text().default(''),
+  log_only: flag(),
+  service_id: text().optional(),
+  row_ids_only: flag(),
+  table_filter: text().optional(),
+  tls: fields(TLS_MEMBERS, 'must be an object').nullish(),
+  ...TLS_MEMBERS, // older versions have the TLS fields at the top level
+  max_batch_size: count(0, BATCH_SIZE_MAX).optional(),
+  max_batch_delay: duration().optional(),
+  high_watermark_interval: duration().optional(), // needless: the progress is in the log
+  transmit_timeout: duration().optional(),
+  transmit_max_retries: count(0, Number.MAX_SAFE_INTEGER).nullish(),
+  transmit_retry_policy: z.unknown().optional(), // used to be ignored, so any value is accepted
+  transmit_min_backoff: duration().optional(),
+  transmit_max_backoff: duration().optional(),
+}).superRefine(({ endpoint, log_only, table_filter, tls, cert_file, key_file }, context) => {
+  const problem = (member: string, message: string): void =>
+    context.addIssue({ code: 'custom', path: [member], message })
+  if (log_only !== true && !isDestination(endpoint)) problem('endpoint', ENDPOINT_WANTED)
+  const filterProblem = table_filter === undefined ? undefined : checkTableFilter(table_filter)
+  if (filterProblem !== undefined) problem('table_filter', filterProblem)
+  if (((tls?.cert_file ?? cert_file) === undefined) !== ((tls?.key_file ?? key_file) === undefined)) {
+    problem('tls', 'must have both cert_file and key_file, or neither')
+  }
+})
 
 const STDOUT = 'stdout'
 const ENDPOINT_WANTED = 'must be an http or https URL, or "stdout"'

@@ -265,6 +265,14 @@ export class Cluster implements ClusterService {
     return this.#components.changes.removeNode(id, options)
   }
 
+  promote(id: string, options: CallOptions = {}): Promise<{ readonly servedBy: string }> {
+    return this.#components.changes.changeVote('promote', id, options)
+  }
+
+  demote(id: string, options: CallOptions = {}): Promise<{ readonly servedBy: string }> {
+    return this.#components.changes.changeVote('demote', id, options)
+  }
+
   finalize(options: CallOptions = {}): Promise<void> {
     return this.#components.changes.finalize(options)
   }

@@ -32,6 +32,8 @@ export interface JoinRequest {
   readonly address: string
   /** Whether the node becomes a voter once it has caught up. Otherwise it stays a learner. */
   readonly voter: boolean
+  /** If set, and the node is still a member, it stays a voter or a learner, whatever `voter` says. */
+  readonly keepsRole?: boolean
   /** The cluster that the joining node believes it belongs to. Undefined if it was never a member. */
   readonly clusterId: string | undefined
   /** If set, the request only fetches the member list, and changes nothing. Used by a member that has lost contact. */
@@ -117,6 +119,7 @@ export function joinRequestFromWire(bytes: Uint8Array, peerId: string, unseal: U
     clusterId: wire.clusterId === '' ? undefined : checkName(wire.clusterId, 'cluster id'),
     featureLevel: wire.featureLevel,
     revision: wire.revision,
+    ...(wire.keepsRole && { keepsRole: true }),
     ...(wire.lookup && { lookup: true }),
     ...credentialsFromWire(wire, unseal),
     ...foundingFromWire(wire),

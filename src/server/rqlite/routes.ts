@@ -18,12 +18,14 @@ import { handleMetrics } from './handlers/metrics.ts'
 import {
   handleAlertTest,
   handleFinalize,
+  handleOptimize,
   handleReap,
   handleRemove,
   handleSecret,
   handleSkipEntry,
   handleSnapshot,
   handleStepdown,
+  handleVote,
 } from './handlers/operations.ts'
 import { handleStatus } from './handlers/status.ts'
 import { QueryParameters } from './parameters.ts'
@@ -47,7 +49,7 @@ export interface ApiRoute {
   readonly handle: Handler
 }
 
-const INDEX_TEXT = `debros, with rqlite's HTTP API: POST /db/execute, /db/query, /db/request, /db/sql, /db/load, /boot, /restore, /branch; GET /db/backup, /backup, /status, /nodes, /checkups, /leader, /readyz, /metrics, /debug/vars, /licenses; POST /leader, /snapshot, /reap, /finalize, /skip-entry, /secret, /alerts/test, DELETE /remove
+const INDEX_TEXT = `debros, with rqlite's HTTP API: POST /db/execute, /db/query, /db/request, /db/sql, /db/load, /db/optimize, /boot, /restore, /branch; GET /db/backup, /backup, /status, /nodes, /checkups, /leader, /readyz, /metrics, /debug/vars, /licenses; POST /leader, /promote, /demote, /snapshot, /reap, /finalize, /skip-entry, /secret, /alerts/test, DELETE /remove
 `
 
 const GET = ['GET']
@@ -90,6 +92,9 @@ export const API_ROUTES: readonly ApiRoute[] = [
   exact('/snapshot', POST, ['snapshot'], handleSnapshot),
   exact('/reap', POST, ['snapshot'], handleReap),
   prefix('/remove', ['DELETE'], ['remove'], handleRemove),
+  prefix('/promote', POST, ['promote'], handleVote('promote')),
+  prefix('/demote', POST, ['demote'], handleVote('demote')),
+  exact('/db/optimize', POST, ['optimize'], handleOptimize, { anyNamespace: true }),
   exact('/finalize', POST, ['leader-ops'], handleFinalize),
   exact('/secret', POST, ['all'], handleSecret),
   exact('/skip-entry', POST, ['all'], handleSkipEntry),

@@ -107,6 +107,7 @@ export function documentReply(
     timings: parameters.has('timings'),
     blobArray: parameters.has('blob_array'),
     errorDetails: parameters.has('error_details'),
+    errors: parameters.get('errors')?.toLowerCase(),
     raftIndex: parameters.has('raft_index') ? response.raftIndex : undefined,
     time: (performance.now() - receivedAt) / 1_000,
   })

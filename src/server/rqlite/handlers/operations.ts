@@ -1,9 +1,11 @@
-/** Routes for operators: POST /leader, /finalize, /skip-entry, /secret, /alerts/test, /snapshot and /reap, DELETE /remove. */
+/** Routes for operators: those that change the leader, the members or the secret, and those for maintenance. */
 
-import { DebrosError, errorMessage, parseWrittenJson } from '../../../base/index.ts'
-import { badRequest, emptyReply, type HttpReply, jsonReply } from '../../http/index.ts'
-import { openNode, type RequestContext, servedByHeader } from '../context.ts'
+import { NODE } from '../../../api/access/index.ts'
+import { DebrosError, errorMessage, hasErrorCode, parseWrittenJson } from '../../../base/index.ts'
+import { badRequest, emptyReply, errorReply, type HttpReply, jsonReply } from '../../http/index.ts'
+import { type Handler, openNode, type RequestContext, servedByHeader } from '../context.ts'
 import { failing, failureReply } from '../failures.ts'
+import { encodeFailure } from '../json/encode-document.ts'
 import { readText } from '../json/parse-body.ts'
 import { redirectRequest } from '../redirect.ts'
 import type { HttpNode } from '../types.ts'
@@ -101,6 +103,50 @@ export const handleRemove = failing('order', async (context) => {
     timeoutMs: parameters.timeoutMs,
   })
   return emptyReply(200, servedByHeader(servedBy))
+})
+
+/** POST /promote and /demote. Unlike the older routes, they report errors in JSON. */
+export function handleVote(change: 'promote' | 'demote'): Handler {
+  return async (context) => {
+    const { principal, parameters, server, signal } = context
+    const id = await readNodeId(context)
+    const node = openNode(server)
+    const redirect = await redirectRequest(context, node)
+    if (redirect !== undefined) return redirect
+    try {
+      const { servedBy } = await node.cluster[change](id, {
+        principal,
+        signal,
+        timeoutMs: parameters.timeoutMs,
+      })
+      return emptyReply(200, servedByHeader(servedBy))
+    } catch (error) {
+      const reply = failureReply(error, 'order')
+      const status = hasErrorCode(error, 'NODE_UNKNOWN') ? 404 : reply.status
+      return { ...reply, status, type: 'json', body: encodeFailure(String(reply.body).trimEnd()) }
+    }
+  }
+}
+
+/** POST /db/optimize: updates the query planner's statistics on every node. */
+export const handleOptimize = failing('order', async (context) => {
+  const { parameters, server, signal } = context
+  const node = openNode(server)
+  const redirect = await redirectRequest(context, node)
+  if (redirect !== undefined) return redirect
+  // As the node, because the route's permission does not include `execute`.
+  const options = {
+    principal: NODE,
+    signal,
+    namespace: parameters.get('namespace'),
+    ...parameters.givenTimeout,
+  }
+  const statements = ['ANALYZE', 'SELECT count(DISTINCT tbl) FROM sqlite_stat1']
+  const { results } = await node.database.request(statements, options)
+  const failed = results.find((result) => result.kind === 'error')
+  if (failed !== undefined) return errorReply(500, failed.message)
+  const count = results.find((result) => result.kind === 'rows')?.values[0]?.[0]
+  return jsonReply({ tables_optimized: Number(count) }, parameters.has('pretty'))
 })
 
 /**

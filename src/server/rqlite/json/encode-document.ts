@@ -12,6 +12,8 @@ export interface DocumentOptions {
   readonly timings: boolean
   readonly blobArray: boolean
   readonly errorDetails?: boolean
+  /** `v1` and `v2` select one of the two fields of an error. @default both */
+  readonly errors?: string | undefined
   /** The Raft log index to report. Omitted from the response if undefined or 0. */
   readonly raftIndex: number | undefined
   /** The request's duration in seconds. Reported if `timings` is set. */
@@ -178,7 +180,11 @@ function other(result: Exclude<SqlResult, Rows>, options: DocumentOptions): stri
   const members = object()
   if (result.kind === 'error') {
     if (associative && mode === 'query') members.add('rows', '[]')
-    members.add('error', JSON.stringify(result.message))
+    const { message, details } = result
+    const extended = details?.extendedCode
+    const sqlite = extended ? { code: extended & 0xff, extended_code: extended } : undefined
+    if (options.errors !== 'v2') members.add('error', JSON.stringify(message))
+    if (options.errors !== 'v1') members.add('error_v2', JSON.stringify({ message, sqlite }))
     if (options.errorDetails && result.details) members.add('error_details', JSON.stringify(result.details))
     return members.end()
   }

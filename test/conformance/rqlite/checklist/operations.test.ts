@@ -18,6 +18,35 @@ async function expectLeader(cluster: ApiCluster, holds: (leader: Api) => boolean
 }
 
 describe('operations', () => {
+  row(96, 'both forms by default, or one, on each route and node', async () => {
+    const { cluster } = suite
+    await cluster.nodes[0].execute(['CREATE TABLE once (a UNIQUE)', 'INSERT INTO once VALUES (1)'])
+    const error = 'UNIQUE constraint failed: once.a'
+    const error_v2 = { message: error, sqlite: { code: 19, extended_code: 2067 } }
+    const forms = { '': { error, error_v2 }, 'errors=v1': { error }, 'errors=V2': { error_v2 } }
+    for (const node of cluster.nodes) {
+      for (const [query, result] of Object.entries(forms))
+        for (const route of ['execute', 'request'] as const)
+          expect(await node[route](['INSERT INTO once VALUES (1)'], query)).toBe(
+            JSON.stringify({ results: [result] }),
+          )
+      expect(await node.query(['SELECT nope'], 'errors=v2&associative')).toBe(
+        '{"results":[{"rows":[],"error_v2":{"message":"no such column: nope","sqlite":{"code":1,"extended_code":1}}}]}',
+      )
+    }
+  })
+
+  row(98, 'any node has all of them analyze the tables', async () => {
+    const follower = await suite.cluster.follower()
+    await follower.execute(['CREATE TABLE IF NOT EXISTS once (a UNIQUE)', 'REPLACE INTO once VALUES (1)'])
+    expect(await follower.post('/db/optimize', '')).toMatchObject({
+      status: 200,
+      text: '{"tables_optimized":1}',
+    })
+    for (const node of suite.cluster.nodes)
+      expect(await node.rows('SELECT tbl FROM sqlite_stat1', 'level=linearizable')).toEqual([['once']])
+  })
+
   row(70, 'with wait another one leads on reply, whoever is asked; "" and null mean any', async () => {
     const { cluster } = suite
     for (const [i, body] of [undefined, '', '{}', '{"id":""}', '{"id":null}'].entries()) {

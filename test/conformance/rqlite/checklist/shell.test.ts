@@ -1,6 +1,6 @@
 /** rqlite's shell, in a pipe, as scripts use it. */
 import { execFile } from 'node:child_process'
-import { mkdtemp, readFile, rm } from 'node:fs/promises'
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -28,7 +28,11 @@ async function shell(node: Api, ...lines: string[]): Promise<string> {
     const child = execFile(
       PROGRAM,
       ['-H', hostname, '-p', port],
-      { cwd: directory, env: { ...process.env, HOME: directory }, timeout: 60_000 },
+      {
+        cwd: directory,
+        env: { ...process.env, HOME: directory, PATH: `${directory}:${process.env.PATH}` },
+        timeout: 60_000,
+      },
       (error, stdout, stderr) => {
         if (error) reject(new Error(`${error.message}\n${stdout}\n${stderr}`))
         else resolve(stdout + stderr)
@@ -39,6 +43,19 @@ async function shell(node: Api, ...lines: string[]): Promise<string> {
 }
 
 describe('shell', () => {
+  row(91, '.demote, .promote and .web', async () => {
+    const node = await suite.cluster.follower()
+    const { id } = suite.cluster.process(node)
+    // A stand-in for the desktop, so that no browser opens.
+    for (const name of ['xdg-open', 'open'])
+      await writeFile(join(directory, name), '#!/bin/sh\necho "$1" > opened', { mode: 0o755 })
+    const output = await shell(node, `.demote ${id}`, '.nodes all', `.promote ${id}`, '.web')
+    expect(output).toMatch(/voter: false/)
+    const opened = () => readFile(join(directory, 'opened'), 'utf8')
+    await expect.poll(opened, { timeout: 10_000 }).toBe(`${node.url}/console/\n`)
+    expect(await shell(node, '.nodes all')).not.toMatch(/voter: false/)
+  })
+
   row(91, 'an end of input is an end, with 0', async () => {
     expect(await shell(suite.cluster.nodes[0]!)).toContain('Connected to')
   })

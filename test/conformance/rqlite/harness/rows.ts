@@ -97,6 +97,10 @@ export const ROWS = {
   93: 'Temporary objects within a request',
   94: 'PRAGMAs of a connection within a request',
   95: 'Requests with what cannot be had',
+  96: 'error_v2, errors',
+  97: '/promote, /demote',
+  98: '/db/optimize',
+  99: 'Flags of rqlite 10.11',
 } as const
 
 export type Row = keyof typeof ROWS

@@ -2,6 +2,7 @@ import { createVerify, generateKeyPairSync } from 'node:crypto'
 import { CRC32C } from '@google-cloud/storage'
 import { describe, expect, test } from 'vitest'
 import { timestampedKey } from '../../../../src/backup/scheduled/auto-backup.ts'
+import { createAutoBackupConfig } from '../../../../src/backup/scheduled/config.ts'
 import { openBucket } from '../../../../src/backup/stores/open-store.ts'
 import { type Answer, type Asked, type StandIn, standIn } from './stand-in.ts'
 import { bytesOf, downloaded, fileWith, PART, QUICK } from './support.ts'
@@ -41,10 +42,24 @@ async function google(answer: (request: Asked, server: StandIn) => Answer, accou
     endpoint: server.url,
     credentialsPath,
   } as const
-  return { server, storage: openBucket(config, QUICK) }
+  return { server, config, storage: openBucket(config, QUICK) }
 }
 
 describe('Google Cloud Storage', () => {
+  test('Google - asks for the configured key', async () => {
+    const { server, config } = await google(({ method, body }, { url }) =>
+      method === 'POST'
+        ? { headers: { location: `${url}/session?upload_id=1` } }
+        : json({ crc32c: checksumOf(body) }),
+    )
+    const key = 'projects/p/locations/l/keyRings/r/cryptoKeys/k'
+    const sub = { bucket: 'b', name: NAME, endpoint: server.url, credentials_path: config.credentialsPath }
+    const file = JSON.stringify({ type: 'gcs', interval: '1m', sub: { ...sub, kms_key_name: key } })
+    const storage = openBucket(createAutoBackupConfig(file, {}).storage, QUICK)
+    await storage.putBackup(NAME, await fileWith('data'), { id: '1' }, signal)
+    expect(new URL(server.asked[1].url, server.url).searchParams.get('kmsKeyName')).toBe(key)
+  })
+
   test('Google - signs to get a token, and reuses it', async () => {
     const { server, storage } = await google(() => ({
       body: '{"metadata":{"rqlite-auto-backup-id":"12"},"updated":"2024-01-31T00:00:00Z"}',

@@ -2,6 +2,7 @@ import { hash } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
 import type { S3Config } from '../../../../src/backup/index.ts'
 import { timestampedKey } from '../../../../src/backup/scheduled/auto-backup.ts'
+import { createAutoBackupConfig } from '../../../../src/backup/scheduled/config.ts'
 import { createAgents } from '../../../../src/backup/stores/library.ts'
 import type { ObjectStore } from '../../../../src/backup/stores/object-store.ts'
 import { openBucket } from '../../../../src/backup/stores/open-store.ts'
@@ -32,6 +33,26 @@ const refusal = (code: string, message = ''): string =>
   `<?xml version="1.0"?><Error><Code>${code}</Code><Message>${message}</Message></Error>`
 
 describe('S3', () => {
+  test('S3 - asks for the configured encryption, for one object and for parts', async () => {
+    const server = await standIn(({ url }) =>
+      url.includes('uploads') ? begun('1') : { headers: { etag: '"e"' } },
+    )
+    const sub = { bucket: 'b', path: NAME, endpoint: server.url, access_key_id: 'a', secret_access_key: 's' }
+    const encryption = { server_side_encryption: 'aws:kms', sse_kms_key_id: 'alias/k' }
+    const file = JSON.stringify({ type: 's3', interval: '1m', sub: { ...sub, ...encryption } })
+    const storage = openBucket(createAutoBackupConfig(file, {}).storage, QUICK)
+    for (const content of ['small', bytesOf(PART + 1)])
+      await storage.putBackup(NAME, await fileWith(content), { id: '1' }, signal).catch(() => {}) // the stand-in completes nothing
+    const headers = {
+      'x-amz-server-side-encryption': 'aws:kms',
+      'x-amz-server-side-encryption-aws-kms-key-id': 'alias/k',
+    }
+    expect(server.asked.slice(0, 2)).toMatchObject([
+      { method: 'PUT', headers },
+      { method: 'POST', headers },
+    ])
+  })
+
   test('S3 - a small backup is one object, with rqlite’s id', async () => {
     const server = await standIn(() => ({}))
     const file = await fileWith('database')
