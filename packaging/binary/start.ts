@@ -8,26 +8,28 @@ import { loadChunk } from './chunks.ts'
 const NAMES = ['gateway', 'network-cli', 'node', 'rqlite', 'rqlited']
 const SERVERS = ['gateway', 'node', 'rqlited']
 
-const isSmall = availableParallelism() <= 2
+const called = parse(process.argv0).name
+const given = process.argv.slice(2)
+const isNamed = NAMES.includes(called)
+const args = isNamed ? [called, ...given] : given
+const isServer = SERVERS.includes(args[0] ?? '')
+const isSmall = isServer && availableParallelism() <= 2
+
 /** See bin/debros. The C library reads them when a process starts. */
 const MEMORY_SETTINGS = {
   MALLOC_MMAP_THRESHOLD_: '262144',
   MALLOC_TRIM_THRESHOLD_: isSmall ? '1048576' : '16777216',
   ...(isSmall && { MALLOC_ARENA_MAX: '1' }),
 }
-/** The same for V8. */
+/** The same for V8. Only for servers, because other commands start programs of the user. */
 const V8_SETTINGS = `--max-semi-space-size=16${isSmall ? ' --v8-pool-size=1' : ''}`
-
-const called = parse(process.argv0).name
-const given = process.argv.slice(2)
-const isNamed = NAMES.includes(called)
-const args = isNamed ? [called, ...given] : given
 
 // Messages that suggest a command use this as its name.
 process.env.DEBROS_COMMAND ??= isNamed ? process.execPath : process.argv0
-const areSet = Object.keys(MEMORY_SETTINGS).every((name) => process.env[name] !== undefined)
-// Only for servers, because other commands start programs of the user.
-if (!areSet && SERVERS.includes(args[0] ?? '')) startAgain()
+if (Object.keys(MEMORY_SETTINGS).some((name) => process.env[name] === undefined)) {
+  Object.assign(process.env, { ...MEMORY_SETTINGS, ...process.env })
+  if (isServer) startAgain()
+}
 const { main } = loadChunk('main.js') as typeof import('../../src/cli/program.ts')
 void main(args)
 
@@ -43,7 +45,6 @@ function startAgain(): void {
     return // The file has just been replaced. The settings only save memory.
   }
   process.execve(process.execPath, [process.argv0, ...given], {
-    ...MEMORY_SETTINGS,
     NODE_OPTIONS: V8_SETTINGS,
     ...process.env,
   })

@@ -16,6 +16,7 @@ export class AppContents {
   readonly #manifests = new Map<string, Manifest>()
   readonly #reading = new Map<string, Promise<Uint8Array>>()
   readonly #unpacked: UnpackedChunks | undefined
+  protected readonly cacheBytes: number = CACHE_BYTES
   #bytes = 0
 
   /** Without a `directory` of the node's own, nothing is unpacked. */
@@ -89,7 +90,7 @@ export class AppContents {
     this.#chunks.set(hash, data)
     this.#bytes += data.length
     for (const [oldest, { length }] of this.#chunks) {
-      if (this.#bytes <= CACHE_BYTES) break
+      if (this.#bytes <= this.cacheBytes) break
       this.#chunks.delete(oldest)
       this.#bytes -= length
     }

@@ -195,9 +195,7 @@ export class HostedApp implements RunningApp {
     const prepared = this.#prepared?.id === idOf(state) ? this.#prepared : undefined
     if (prepared !== undefined) this.#prepared = undefined
     // Stop old idle releases, so that rapid deployments, such as one per save in development, do not pile up processes.
-    for (const old of [...this.#releases].slice(0, -PROCESSES_KEPT))
-      if (old !== this.live && old.load.inFlight === 0)
-        void old.finishWork(BACKGROUND_MS).then(() => old.stop())
+    this.#stopIdle([...this.#releases].slice(0, -PROCESSES_KEPT))
     void this.live?.drain()
     this.contents.dropUnpacked()
     this.#live = prepared ?? { id: idOf(state), release: this.#start(manifest, state) }
@@ -256,10 +254,19 @@ export class HostedApp implements RunningApp {
     this.#prepared = undefined
   }
 
+  #stopIdle(releases: readonly AppRelease[]): void {
+    for (const old of releases)
+      if (old !== this.live && old.load.inFlight === 0)
+        void old.finishWork(BACKGROUND_MS).then(() => old.stop())
+  }
+
   #start(manifest: Manifest, { secrets }: AppState): AppRelease {
     if (this.#isStopped) throw deployFailed('the node is stopping')
     const { server, scheduler, schedules, worker } = manifest
     const { log } = this
+    const processes = processCountOf(manifest, this.#host.apps)
+    // Memory is planned for two sets of processes: the live one, and this.
+    if (processes > 1) this.#stopIdle([...this.#releases].filter((one) => one !== this.upcoming))
     const spawnerOf = (code: CodeTree | undefined, role: SpawnInit['role']) =>
       code &&
       ((signal: AbortSignal) =>
@@ -280,7 +287,7 @@ export class HostedApp implements RunningApp {
       }),
       spawnWorker: worker && spawnerOf(worker, scriptRole(worker)),
       log,
-      processes: processCountOf(manifest, this.#host.apps),
+      processes,
       ioWorkers: this.#host.ioWorkers,
       onChange: this.#host.onChange,
     })

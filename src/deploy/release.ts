@@ -116,7 +116,8 @@ export class AppRelease {
   async drain(): Promise<void> {
     const untilMs = performance.now() + DRAIN_MS.max
     const isBusy = (): boolean => this.load.inFlight > 0 || this.load.idleMs < BACKGROUND_MS
-    while (isBusy() && performance.now() < untilMs && (await pause(DRAIN_MS.check, this.#lifetime.signal)));
+    // Waits at least once, because an I/O worker may be just about to count a request.
+    while ((await pause(DRAIN_MS.check, this.#lifetime.signal)) && isBusy() && performance.now() < untilMs);
     await this.finishWork(SHUTDOWN_MS)
     await this.stop()
   }

@@ -3,7 +3,6 @@ import { addAbortListener, once } from 'node:events'
 import { rm } from 'node:fs/promises'
 import { createServer, type Server } from 'node:net'
 import { join } from 'node:path'
-import type { Pool } from 'undici'
 import type { Remote } from '../../base/index.ts'
 import type { InterceptorContext } from '../../server/workers/thread/index.ts'
 import type { AppBridge, ProcessView, ReleaseView } from '../app-bridge.ts'
@@ -22,10 +21,17 @@ interface BridgedAppInit extends InterceptorContext {
 
 interface BridgedProcess extends ServedProcess {
   readonly directory: string
-  readonly connections: Pool
-  /** Requests in flight still finish. */
+  /** Requests that have begun can still use it. Its idle connections time out. */
   close(): void
 }
+
+interface BridgedRelease extends ServedRelease {
+  readonly id: number
+  running: readonly BridgedProcess[]
+}
+
+/** Small, because each worker has a cache for each app, and the main thread's is behind it. */
+const CACHE_BYTES = 4 * 1024 * 1024
 
 export class BridgedApp implements ServedApp {
   readonly #init: BridgedAppInit
@@ -33,8 +39,7 @@ export class BridgedApp implements ServedApp {
   readonly log: ServedApp['log']
   hasSecret = false
   isReady = false
-  live: (ServedRelease & { readonly id: number }) | undefined
-  #running: readonly BridgedProcess[] = []
+  live: BridgedRelease | undefined
 
   constructor(init: BridgedAppInit) {
     const { bridge, name: app } = init
@@ -47,20 +52,29 @@ export class BridgedApp implements ServedApp {
     const { live } = view
     this.hasSecret = view.hasSecret
     this.isReady = view.isReady
+    const before = this.live?.running ?? []
     if (live === undefined) this.live = undefined
     else if (live.manifest !== undefined) {
+      const { id, manifest } = live
       const load = new Load(live.load, this.#init.thread)
-      this.live = { id: live.id, manifest: live.manifest, load, process: () => this.#process() }
+      const release: BridgedRelease = {
+        id,
+        manifest,
+        load,
+        running: [],
+        process: () => this.#processOf(release),
+      }
+      this.live = release
     }
-    const before = this.#running
-    this.#running = (live?.running ?? []).map(
+    const running = (live?.running ?? []).map(
       (one) => before.find(({ directory }) => directory === one.directory) ?? this.#connect(one),
     )
-    for (const process of before) if (!this.#running.includes(process)) process.close()
+    if (this.live !== undefined) this.live.running = running
+    for (const process of before) if (!running.includes(process)) process.close()
   }
 
   stop(): void {
-    for (const process of this.#running) process.close()
+    for (const process of this.live?.running ?? []) process.close()
   }
 
   callerOf(token: string, ip: string): Promise<string | undefined> {
@@ -70,10 +84,10 @@ export class BridgedApp implements ServedApp {
   readonly keptFile: ServedApp['keptFile'] = (path) =>
     this.#init.bridge.call('keptFile', { app: this.#init.name, path })
 
-  async #process(): Promise<ServedProcess | undefined> {
+  async #processOf(release: BridgedRelease): Promise<ServedProcess | undefined> {
     const { bridge, name, refresh } = this.#init
-    if (this.#running.length === 0 && (await bridge.call('untilProcess', name))) await refresh()
-    const process = leastBusy(this.#running)
+    if (release.running.length === 0 && (await bridge.call('untilProcess', name))) await refresh()
+    const process = leastBusy(release.running)
     if (process === undefined) throw new Error('no process is running')
     return process
   }
@@ -86,8 +100,6 @@ export class BridgedApp implements ServedApp {
     const close = (): void => {
       resolve()
       void listening?.then((server) => server?.close())
-      // A request may have just chosen this process.
-      setImmediate(() => connections.close().catch(() => {}))
     }
     return { directory, connections, ended, load: new Load(load, this.#init.thread), close }
   }
@@ -116,6 +128,7 @@ export class BridgedApp implements ServedApp {
 class BridgedContents extends AppContents {
   readonly #bridge: Remote<AppBridge>
   readonly #app: string
+  protected override readonly cacheBytes = CACHE_BYTES
 
   constructor(bridge: Remote<AppBridge>, app: string) {
     super({ chunk: (_, hash) => bridge.call('chunk', { app, hash }) }, app)

@@ -279,7 +279,8 @@ export class ApplicationServer implements HttpServer, HttpHost {
         hasCertificatePerHost: interceptor.secureContextOf !== undefined,
         onRequest: (request, response) => {
           if (!interceptor.handle(request, response)) toApplication(request, response)
-          else if (shouldMove()) this.#connections.of(request.socket).dismiss?.()
+          // This may start workers, but the session stays: closing it would refuse the streams that are under way.
+          else shouldMove()
         },
       })
     return new Listeners(

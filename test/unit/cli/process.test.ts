@@ -145,13 +145,13 @@ describe('bin/debros', () => {
     mkdirSync(join(dir, 'dist/cli'), { recursive: true })
     const settings = '[process.execArgv, process.env.MALLOC_ARENA_MAX ?? []].flat().join()'
     writeFileSync(join(dir, 'dist/cli/main.js'), `console.log(${settings})`)
-    // This variable overrides what `nproc` prints.
-    const on = (cores, command) =>
-      run('env', `OMP_NUM_THREADS=${cores}`, join(dir, 'bin/debros'), command).stdout
+    const on = (cores, command) => {
+      writeFileSync(join(dir, 'nproc'), `#!/bin/sh\necho ${cores}`, { mode: 0o755 })
+      return run('env', `PATH=${dir}:${process.env.PATH}`, join(dir, 'bin/debros'), command).stdout
+    }
     expect(on(4, 'node')).toBe('--max-semi-space-size=16\n')
     expect(on(2, 'status')).toBe('\n')
-    if (process.platform === 'linux')
-      expect(on(2, 'node')).toBe('--v8-pool-size=1,--max-semi-space-size=16,1\n')
+    expect(on(2, 'node')).toBe('--v8-pool-size=1,--max-semi-space-size=16,1\n')
   })
 
   test('prefers the Node beside it, if there is one', () => {
