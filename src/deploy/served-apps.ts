@@ -31,7 +31,7 @@ export interface ServedApp {
   readonly live: ServedRelease | undefined
   readonly contents: AppContents
   readonly log: { add(text: string): void }
-  /** The value of `CALLER_HEADER`. Undefined if the cluster does not know the token, which may be the app's own. */
+  /** The caller, encoded for its header. Undefined if the cluster does not know the token, which may be the app's own. */
   callerOf(token: string, ip: string): Promise<string | undefined>
   /** A file that the live version lacks, but that open browser tabs may still request. */
   keptFile(path: string): Promise<KeptFile | undefined>

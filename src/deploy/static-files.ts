@@ -2,10 +2,10 @@
 import { basename, extname } from 'node:path/posix'
 import type { IncomingRequest, OutgoingResponse } from '../server/http/index.ts'
 import { isRedirect, type Manifest } from './format/index.ts'
-import type { HostedApp } from './hosted-app.ts'
 import type { KeptFile, ServedApp } from './served-apps.ts'
 import { applyHeaderRules, isImmutable, pathOf, redirectOf } from './site/rules.ts'
 import { type StaticFile, sendFile } from './site/send-file.ts'
+import type { AppState } from './types.ts'
 
 /**
  * Matches scripts, styles, fonts and images whose names may contain a bundler's content hash. If a new deployment omits
@@ -102,7 +102,13 @@ function inVersion(manifest: Manifest, path: string): Resolved | undefined {
 }
 
 /** Open browser tabs still request the files of the version that they loaded. */
-export async function inOtherVersion(app: HostedApp, path: string): Promise<KeptFile | undefined> {
+export async function inOtherVersion(
+  app: Pick<ServedApp, 'contents'> & {
+    readonly state: AppState
+    readonly upcoming: { readonly manifest: Manifest } | undefined
+  },
+  path: string,
+): Promise<KeptFile | undefined> {
   const keptIn = ({ files, site }: Manifest): KeptFile | undefined => {
     const kept = files[path] && { status: 200, file: files[path], isImmutable: isImmutable(site, path) }
     return kept && (kept.isImmutable || HASHED.test(path)) ? kept : undefined

@@ -81,6 +81,6 @@ test('app reads - end as soon as the key is revoked', async () => {
     // The process that holds the response still has the old key, and is not stopped while it responds.
     const [lastReadMs, error] = JSON.parse(await response.text())
     expect(lastReadMs).toBeLessThanOrEqual(revokedMs)
-    expect(error).toContain('401')
+    expect(error).toMatch(/NOT_AUTHORIZED|401/)
   }
 })

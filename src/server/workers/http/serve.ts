@@ -1,5 +1,6 @@
 /** In an I/O worker: runs an HTTP server on the port of the main thread's server. */
 
+import { isDeepStrictEqual } from 'node:util'
 import type { MessagePort } from 'node:worker_threads'
 import { CallClient, Counters, errorMessage, type Logger, TransitMap } from '../../../base/index.ts'
 import { Outbox, ownBytes, SharedCounts } from '../../../base/system/index.ts'
@@ -115,7 +116,9 @@ class Reports {
   }
 
   get hasChanges(): boolean {
-    return this.#server.metrics.totals.requests !== this.#reported.requests
+    if (this.#server.metrics.totals.requests !== this.#reported.requests) return true
+    // An app's reads are counted without being requests.
+    return !isDeepStrictEqual(this.#counters.toJSON(), this.#counts)
   }
 
   next(): ThreadReport {

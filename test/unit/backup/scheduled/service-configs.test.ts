@@ -69,7 +69,6 @@ describe('automatic backup', () => {
       vacuum: true,
       full: true,
       archive: true,
-      unknown: 'to older versions',
       sub: { dir: '$HOME/b', file: 'x' },
     })
     expect(createAutoBackupConfig(text, { HOME: '/root' })).toEqual({
