@@ -470,7 +470,8 @@ function createCluster(
     },
   )
   const onSteppedDown = (to: string | undefined): void => void leaderPriority.steppedDown(to)
-  const changes = new ClusterChanges(core, { selfId, servedBy, onSteppedDown })
+  const duties = [autoBackup ? 'backups' : [], changeCapture && changeCapture !== 'off' ? 'CDC' : []].flat()
+  const changes = new ClusterChanges(core, { selfId, servedBy, onSteppedDown, duties })
   const reach = new Reach(network, self)
   const isLinked = (id: string): boolean =>
     raft.transport.stats().some((link) => link.id === id && link.connected)

@@ -177,7 +177,7 @@ test('HTTP - invalid requests get a clear answer, and the cluster is unharmed', 
     text: expect.stringMatching(/^invalid JSON body/),
   })
   expect((await post('/nothing/here', '[]')).status).toBe(404)
-  expect(await post('/db/execute', '["SELEC 1"]')).toMatchObject({
+  expect(await post('/db/execute?errors=v1', '["SELEC 1"]')).toMatchObject({
     status: 200,
     text: '{"results":[{"error":"near \\"SELEC\\": syntax error"}]}',
   })

@@ -66,7 +66,9 @@ test('sessions - a transaction that would need another request is an error, whoe
           method: 'POST',
           body: JSON.stringify([begin]),
         })
-        expect(await response.json()).toEqual({ results: [{ error: expect.stringMatching(unfinished) }] })
+        expect(await response.json()).toMatchObject({
+          results: [{ error: expect.stringMatching(unfinished) }],
+        })
       }
     }
   }

@@ -26,7 +26,12 @@ test('db_timeout - ends reads at every level, and writes identically on every no
   const texts: string[] = []
   for (const position of [leader, follower]) {
     for (const level of ['none', 'weak', 'linearizable', 'strong']) {
-      const text = await post(cluster, position, `/db/query?level=${level}&db_timeout=300ms`, ENDLESS)
+      const text = await post(
+        cluster,
+        position,
+        `/db/query?level=${level}&db_timeout=300ms&errors=v1`,
+        ENDLESS,
+      )
       // The time may be over before a reader thread has started.
       expect([stopped, notStarted], level).toContain(text)
       texts.push(text)
@@ -38,7 +43,7 @@ test('db_timeout - ends reads at every level, and writes identically on every no
     await post(
       cluster,
       follower,
-      '/db/execute?db_timeout=5ms',
+      '/db/execute?db_timeout=5ms&errors=v1',
       'INSERT INTO t VALUES (1)',
       `INSERT INTO t ${ENDLESS}`,
       'INSERT INTO t VALUES (2)',

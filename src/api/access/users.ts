@@ -240,7 +240,9 @@ function parseUser(entry: unknown, position: number, warn: Warn): User {
   const who = JSON.stringify(username)
   if (typeof password !== 'string') throw refuse(`the password of ${who} is not a string`)
   if (!Array.isArray(perms)) throw refuse(`perms of ${who} is not an array such as ["query"]`)
-  const permissions = new Set(perms.map(toPermission(who, refuse)))
+  // rqlite's nodes need this one to call each other. Ours use the log.
+  const needed = perms.filter((name) => name !== 'cdc-hwm-update')
+  const permissions = new Set(needed.map(toPermission(who, refuse)))
   return { username, password, digest: passwordDigest(password), permissions }
 }
 

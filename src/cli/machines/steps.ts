@@ -312,6 +312,8 @@ export class Steps {
           const { running, members } = node
           if (!running?.isCaughtUp) obstacles.push(`${name}: ${whyNotServing(node)}`)
           const own = members.find(({ id }) => id === name)
+          if (running?.isCaughtUp && own?.votes === false)
+            obstacles.push(`${name} has no vote; if it was demoted, run ".promote ${name}" in the shell`)
           // The cluster takes a new address only if it leads to this node.
           const isFound = !this.#moved.has(name) || own?.address === peerAddressOf(machine.host)
           if (running?.isCaughtUp && own?.votes && isFound && running.readyApps.length === apps.length)

@@ -92,7 +92,7 @@ const FLAGS = {
   }),
   'query-log': text(
     'Database',
-    'log statements: all with "stderr", or the slow ones with a configuration file',
+    'log requests: all with "stderr", or the slow ones with a configuration file',
     {
       differs: 'values are left out, and a write is logged on the leader alone',
     },

@@ -7,7 +7,7 @@ import type { Authorizer } from '../../api/access/index.ts'
 import type { CallOptions, ClusterService, Removed, TransferOptions, Transferred } from '../../api/index.ts'
 import { DebrosError, errorMessage, hasErrorCode, type Logger, NEWEST_LEVEL } from '../../base/index.ts'
 import type { PeerAddress, Rpc } from '../../p2p/index.ts'
-import type { ConfigChange } from '../../raft/index.ts'
+import type { ConfigChange, Member } from '../../raft/index.ts'
 import {
   checkName,
   decodeFrame,
@@ -46,6 +46,8 @@ interface ClusterChangesInit {
   readonly selfId: string
   /** Returns the value of `servedBy` for requests that this node handles itself. */
   readonly servedBy: () => string
+  /** See `NodeInfo.duties`. */
+  readonly duties: string[]
   /** Called after this node has transferred leadership on request. `to` is the successor, if the request named one. */
   readonly onSteppedDown?: (to: string | undefined) => void
 }
@@ -84,6 +86,10 @@ export class ClusterChanges {
       await this.#finalize({ timeoutMs, signal })
       return new Uint8Array(0)
     })
+  }
+
+  get duties(): string[] {
+    return this.#init.duties
   }
 
   /** See {@link ClusterService.transferLeadership}. */
@@ -239,9 +245,11 @@ export class ClusterChanges {
     for (;;) {
       const remaining = { ...limits, timeoutMs: Math.max(1, deadlineMs - performance.now()) }
       if (!consensus.isLeader) throw notLeader()
-      if (consensus.config.members.some((member) => member.id === id)) {
+      const { config } = consensus
+      if (config.members.some((member) => member.id === id)) {
         await this.checkLeaving(id, remaining)
         if (id === this.#init.selfId) await this.#stepDownForRemoval(remaining)
+        if (consensus.config !== config) continue // the check is outdated
         if (await this.#tryChange({ type: 'remove', id }, remaining, deadlineMs)) {
           logger.info({ id }, `node ${id} was removed from the cluster`)
           return true
@@ -263,25 +271,39 @@ export class ClusterChanges {
     for (let isRecorded = false; ; await sleep(POLL_MS)) {
       const remaining = { ...limits, timeoutMs: Math.max(1, deadlineMs - performance.now()) }
       if (!consensus.isLeader) throw notLeader()
-      const { members, voters } = consensus.config
-      const member = members.find((one) => one.id === id)
+      const { config } = consensus
+      const member = config.members.find((one) => one.id === id)
       if (member === undefined) throw unknownNode()
-      const hasVote = voters.includes(id)
+      const hasVote = config.voters.includes(id)
       if (member.voter === voter && hasVote === voter && consensus.configCommitted) return
       if (member.voter !== voter || (hasVote && !voter)) {
         if (isRecorded) throw rejected(`another request has changed node ${id} meanwhile`, true)
-        if (voter && !(await this.#responsiveMembers(remaining)).has(id))
-          throw rejected(`node ${id} does not respond; start it first`, true)
+        if (id !== this.#init.selfId) await this.#checkMember(member, voter, remaining)
         if (!voter) await this.checkLeaving(id, remaining)
         if (!voter && id === this.#init.selfId) await this.#stepDownForRemoval(remaining)
-        // The member may have been removed or have moved during those checks.
-        if (!consensus.config.members.includes(member)) continue
+        if (consensus.config !== config) continue // the checks are outdated
         const wish = { type: 'add', member: { ...member, voter } } as const
         isRecorded = await this.#tryChange(voter ? wish : { type: 'demote', id }, remaining, deadlineMs)
         if (isRecorded) logger.info({ id }, `node ${id} was ${change}d on request`)
       } else if (limits.signal?.aborted) throw callAborted('unknown', limits.signal.reason)
       else if (performance.now() > deadlineMs) throw callTimeout(limits.timeoutMs, 'unknown')
     }
+  }
+
+  async #checkMember(member: Member, getsVote: boolean, { signal }: CallLimits): Promise<void> {
+    const { id } = member
+    const info = await askNodeInfo(this.#components.rpc, member, { signal }).catch(() => undefined)
+    if (info !== undefined && info.featureLevel < NEWEST_LEVEL)
+      throw rejected(
+        `node ${id} runs an older version, whose restart would undo this; upgrade it first`,
+        false,
+      )
+    if (!getsVote) return
+    if (info === undefined) throw rejected(`node ${id} does not respond; start it first`, true)
+    const lacking = this.duties.filter((duty) => !info.duties.includes(duty)).join(' and ')
+    if (lacking === '') return
+    const advice = "restart it with the voters' settings for that, and without --raft-non-voter"
+    throw rejected(`${lacking} would stop whenever node ${id} leads; ${advice}`, false)
   }
 
   /** Returns false if another membership change must finish first. */

@@ -166,10 +166,10 @@ export class Contact {
     const { consensus } = this.#components
     const { self } = this.#init
     const known = this.#known()
-    // The local membership may be outdated, so the leader decides again. Older leaders go by this value.
     const member = this.#keepsRole && known !== undefined ? { ...self, voter: known.voter } : self
     if (consensus.isLeader) await this.#changeSelf(member, known)
-    else await this.#joinThroughAny(member, rejoin)
+    // The leader ignores the configured role if it knows this node, and the role is to be kept.
+    else await this.#joinThroughAny(rejoin ? self : member, rejoin)
   }
 
   async #changeSelf(member: Member, known: Member | undefined): Promise<void> {

@@ -244,6 +244,7 @@ export class Cluster implements ClusterService {
       isDiskFull: this.#components.disk.isFull || undefined,
       lacksSecret: this.#components.clusterSecret.isMissing,
       registered: true,
+      duties: this.#components.changes.duties,
       // With its own id, the list is never empty, as that of an older version is.
       connected: [id, ...this.#checkups.connected],
     }

@@ -141,6 +141,9 @@ export const handleOptimize = failing('order', async (context) => {
     namespace: parameters.get('namespace'),
     ...parameters.givenTimeout,
   }
+  // Otherwise a misspelt name would create a namespace.
+  const [schema] = (await node.database.query(['SELECT 1 FROM sqlite_schema LIMIT 1'], options)).results
+  if (schema?.kind === 'rows' && schema.values.length === 0) return jsonReply({ tables_optimized: 0 }, false)
   const statements = ['ANALYZE', 'SELECT count(DISTINCT tbl) FROM sqlite_stat1']
   const { results } = await node.database.request(statements, options)
   const failed = results.find((result) => result.kind === 'error')

@@ -56,7 +56,7 @@ describe('forwarding', () => {
     }
     expect(await leader.post('/db/execute?redirect', '["nonsense"]')).toMatchObject({
       status: 200,
-      text: '{"results":[{"error":"near \\"nonsense\\": syntax error"}]}',
+      text: '{"results":[{"error":"near \\"nonsense\\": syntax error","error_v2":{"message":"near \\"nonsense\\": syntax error","sqlite":{"code":1,"extended_code":1}}}]}',
     })
   })
 

@@ -107,7 +107,7 @@ describe('load', () => {
     ]) {
       const { status, text: answer } = await load(leader, text)
       expect(status).toBe(200)
-      expect(answer).toMatch(/^\{"results":\[\{"error":".+"\}\]\}$/)
+      expect(answer).toMatch(/^\{"results":\[\{"error":".+","error_v2":\{.+\}\]\}$/)
       expect(await leader.query(['SELECT * FROM undone'])).toContain('no such table: undone')
     }
     expect(await leader.execute(['CREATE TABLE works (v)'])).not.toContain('error')

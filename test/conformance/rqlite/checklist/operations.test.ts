@@ -23,13 +23,15 @@ describe('operations', () => {
     await cluster.nodes[0].execute(['CREATE TABLE once (a UNIQUE)', 'INSERT INTO once VALUES (1)'])
     const error = 'UNIQUE constraint failed: once.a'
     const error_v2 = { message: error, sqlite: { code: 19, extended_code: 2067 } }
-    const forms = { '': { error, error_v2 }, 'errors=v1': { error }, 'errors=V2': { error_v2 } }
+    const forms = { 'errors=': { error, error_v2 }, 'errors=v1': { error }, 'errors=V2': { error_v2 } }
     for (const node of cluster.nodes) {
       for (const [query, result] of Object.entries(forms))
         for (const route of ['execute', 'request'] as const)
           expect(await node[route](['INSERT INTO once VALUES (1)'], query)).toBe(
             JSON.stringify({ results: [result] }),
           )
+      const { text } = await node.post('/db/execute', ['INSERT INTO once VALUES (1)'])
+      expect(JSON.parse(text).results).toEqual([{ error, error_v2 }])
       expect(await node.query(['SELECT nope'], 'errors=v2&associative')).toBe(
         '{"results":[{"rows":[],"error_v2":{"message":"no such column: nope","sqlite":{"code":1,"extended_code":1}}}]}',
       )

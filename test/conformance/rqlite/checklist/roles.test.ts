@@ -59,6 +59,28 @@ describe('roles', () => {
     expect(await follower.execute('CREATE TABLE t (a)')).toEqual({ results: [{}] })
   })
 
+  row(97, 'two demotions at once cannot lose it either', async () => {
+    await using nodes = await RqlitedNodes.create()
+    const all = await nodes.addThree()
+    const dead = (await nodes.add()).start(['-join', all[0].raftAddress])
+    await dead.waitForLeader()
+    await all[0].waitForVoters(4)
+    await dead.kill()
+    const leader = await leaderOf(all)
+    const outcomes = all.filter((node) => node !== leader).map(({ id }) => change(leader, '/demote', id))
+    expect((await Promise.all(outcomes)).map((one) => one.slice(0, 3)).sort()).toEqual(['200', '503'])
+    expect(await leader.execute('CREATE TABLE t (a)')).toEqual({ results: [{}] })
+  })
+
+  row(97, 'a node that would not send changes is not promoted', async () => {
+    await using nodes = await RqlitedNodes.create()
+    const leader = (await nodes.add()).start(['-cdc-config', 'stdout'])
+    await leader.waitForLeader()
+    const replica = (await nodes.add()).start(['-raft-non-voter', '-join', leader.raftAddress])
+    await replica.waitForLeader()
+    expect(await change(replica, '/promote', replica.id)).toMatch(/^500 .*CDC would stop/)
+  })
+
   row(99, 'the new ones are accepted, statements are logged, and each route has its permission', async () => {
     await using nodes = await RqlitedNodes.create()
     const auth = join(nodes.directory, 'auth.json')
@@ -67,7 +89,7 @@ describe('roles', () => {
       password: 'p',
       perms: [name],
     }))
-    const anyone = { username: '*', perms: ['status', 'ready', 'join', 'query'] }
+    const anyone = { username: '*', perms: ['status', 'ready', 'join', 'query', 'cdc-hwm-update'] }
     writeFileSync(auth, JSON.stringify([...users, anyone]))
     const flags = '-write-queue-retry 3 -cdc-as a -node-max-request-size 9 -http-pprof -query-log stderr'
     const all = await nodes.addThree(['-auth', auth, ...flags.split(' ')])

@@ -145,7 +145,7 @@ describe('curl', { timeout: 120_000 }, () => {
         `-XPOST '${leader}/db/execute?transaction' -d '["INSERT INTO foo(id, name) VALUES(4, \\"a\\")", "INSERT INTO foo(id, name) VALUES(4, \\"b\\")", "INSERT INTO foo(id, name) VALUES(5, \\"c\\")"]'`,
       ),
     ).toBe(
-      '{"results":[{"last_insert_id":4,"rows_affected":1},{"error":"UNIQUE constraint failed: foo.id"}]}',
+      '{"results":[{"last_insert_id":4,"rows_affected":1},{"error":"UNIQUE constraint failed: foo.id","error_v2":{"message":"UNIQUE constraint failed: foo.id","sqlite":{"code":19,"extended_code":1555}}}]}',
     )
     expect(await curl(`-G '${leader}/db/query' --data-urlencode 'q=SELECT count(*) FROM foo'`)).toBe(
       '{"results":[{"columns":["count(*)"],"types":["integer"],"values":[[3]]}]}',
@@ -164,7 +164,7 @@ describe('curl', { timeout: 120_000 }, () => {
 
   test('errors', async () => {
     expect(await curl(`-XPOST '${leader}/db/execute' -d '["nonsense"]'`)).toBe(
-      '{"results":[{"error":"near \\"nonsense\\": syntax error"}]}',
+      '{"results":[{"error":"near \\"nonsense\\": syntax error","error_v2":{"message":"near \\"nonsense\\": syntax error","sqlite":{"code":1,"extended_code":1}}}]}',
     )
     expect(await curl(`-XPOST '${leader}/db/execute' -d 'nonsense'`)).toMatch(
       /^invalid JSON body: .*text\/plain\n$/,

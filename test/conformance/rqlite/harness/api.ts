@@ -74,7 +74,8 @@ export class Api {
   }
 
   async #text(path: string, body: Body, parameters: string): Promise<string> {
-    const answer = await this.post(parameters === '' ? path : `${path}?${parameters}`, body)
+    // Errors have one form, unless the test asks for another. The first of two equal parameters counts.
+    const answer = await this.post(`${path}?${parameters}&errors=v1`, body)
     if (answer.status !== 200) throw new Error(`${path}: ${answer.status} ${answer.text}`)
     return answer.text
   }

@@ -23,7 +23,7 @@ describe('command line of rqlited', () => {
       'bootstrap-expect-timeout': 120_000,
       'disco-key': 'rqlite',
       'raft-snap': 8_192,
-      'raft-snap-int': 10_000,
+      'raft-snap-int': 5_000,
       'raft-heartbeat-timeout': 1_000,
       'raft-election-timeout': 1_000,
       'raft-commit-timeout': 50,

@@ -16,6 +16,7 @@ function encode(results: readonly SqlResult[], options: Partial<DocumentOptions>
     associative: false,
     timings: false,
     blobArray: false,
+    errors: 'v1',
     raftIndex: undefined,
     time: 0.125,
   } as const
@@ -32,6 +33,17 @@ function value(type: string, sqlValue: SqlValue, options: Partial<DocumentOption
 }
 
 describe('response documents', () => {
+  test('errors - both forms by default, with codes only from SQLite', () => {
+    const unique = {
+      kind: 'error',
+      message: 'u',
+      details: { extendedCode: 2067, keptChanges: false },
+    } as const
+    expect(encode([unique, { kind: 'error', message: 'e' }], { errors: undefined })).toBe(
+      '{"results":[{"error":"u","error_v2":{"message":"u","sqlite":{"code":19,"extended_code":2067}}},{"error":"e","error_v2":{"message":"e"}}]}',
+    )
+  })
+
   // Rows 16 to 21 of the checklist.
   test.each<[string, SqlResult[], string]>([
     ['nothing', [], '{"results":[]}'],

@@ -50,7 +50,7 @@ describe('POST /db/load', () => {
     }
     expect(await ask('POST', '/db/load', { body: 'x' })).toMatchObject({
       status: 200,
-      body: '{"results":[{"error":"near \\"x\\": syntax error"}]}',
+      body: '{"results":[{"error":"near \\"x\\": syntax error","error_v2":{"message":"near \\"x\\": syntax error"}}]}',
     })
   })
 
