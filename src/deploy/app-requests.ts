@@ -43,7 +43,8 @@ export interface AppExchange {
   readonly isUpgrade: boolean
 }
 
-type RelayTarget = Pick<ServedProcess, 'connections' | 'ended'> & Pick<ServedApp, 'log'>
+type RelayTarget = Pick<ServedProcess, 'connections' | 'ended'> &
+  Pick<ServedApp, 'log'> & { readonly onAnswer?: () => void }
 
 /** Responses that the server code broke off after their headers. */
 const broken = new WeakSet<OutgoingResponse>()
@@ -125,8 +126,10 @@ async function forward(app: ServedApp, release: ServedRelease, exchange: AppExch
   if (caller) trusted[CALLER_HEADER] = caller
   const process = await release.process()
   if (process === undefined || response.destroyed || response.headersSent) return
-  response.on('close', process.load.begin())
-  relay(exchange, trusted, { connections: process.connections, ended: process.ended, log: app.log })
+  const { connections, ended, load } = process
+  const onAnswer = load.awaitAnswer()
+  response.on('close', load.begin()).on('close', onAnswer)
+  relay(exchange, trusted, { connections, ended, log: app.log, onAnswer })
 }
 
 /** Sends a request on, with the `trusted` headers in place of the caller's, and relays the response. */
@@ -152,7 +155,10 @@ export function relay(
   )
 }
 
-function relayTo(response: OutgoingResponse, { log, ended }: RelayTarget): Dispatcher.DispatchHandler {
+function relayTo(
+  response: OutgoingResponse,
+  { log, ended, onAnswer }: RelayTarget,
+): Dispatcher.DispatchHandler {
   let phase: 'unsent' | 'sent' | 'responding' | 'done' = 'unsent'
   return {
     onRequestStart(upstream) {
@@ -165,6 +171,7 @@ function relayTo(response: OutgoingResponse, { log, ended }: RelayTarget): Dispa
     },
     onRequestUpgrade(_, __, headers, upstream) {
       phase = 'done'
+      onAnswer?.()
       openTunnel(response, headers, upstream)
     },
     onResponseStart(upstream, status, given) {
@@ -175,6 +182,7 @@ function relayTo(response: OutgoingResponse, { log, ended }: RelayTarget): Dispa
       if (status === 103 && response.req.httpVersion === '2.0') response.writeEarlyHints(headers)
       if (status < 200) return
       phase = 'responding'
+      onAnswer?.()
       // Set Content-Length last, because Node rejects a non-ASCII Content-Disposition that comes after it.
       if (length !== undefined) headers['content-length'] = String(length)
       response.writeHead(status, headers)

@@ -2,12 +2,13 @@
 import { type CountsTable, SharedCounts } from '../base/system/index.ts'
 import { machineMs } from './process/index.ts'
 
-const COUNTED = ['inFlight', 'respondedSeconds'] as const
+const COUNTED = ['inFlight', 'unanswered', 'respondedSeconds'] as const
 export type LoadTable = CountsTable<(typeof COUNTED)[number]>
 
 export class Load {
   readonly #counts: SharedCounts<(typeof COUNTED)[number]>
   #inFlight = 0
+  #unanswered = 0
   #respondedSeconds = 0
 
   /** The main thread's instance. An I/O worker constructs its own from the `table`. */
@@ -27,6 +28,11 @@ export class Load {
     return this.#inFlight + this.#counts.others('inFlight')
   }
 
+  /** The requests whose response has not begun. Unlike these, an open stream or WebSocket is usually idle. */
+  get unanswered(): number {
+    return this.#unanswered + this.#counts.others('unanswered')
+  }
+
   /** The time since the last response, up to a second too low. */
   get idleMs(): number {
     const seconds = Math.max(this.#respondedSeconds, this.#counts.highest('respondedSeconds'))
@@ -39,6 +45,16 @@ export class Load {
     return this.#end
   }
 
+  /** Counts a request as unanswered, until the first call of the returned function. */
+  awaitAnswer(): () => void {
+    let isAnswered = false
+    this.#counts.set('unanswered', ++this.#unanswered)
+    return () => {
+      if (!isAnswered) this.#counts.set('unanswered', --this.#unanswered)
+      isAnswered = true
+    }
+  }
+
   readonly #end = (): void => {
     this.#respondedSeconds = Math.ceil(machineMs() / 1_000)
     this.#counts.set('respondedSeconds', this.#respondedSeconds)
@@ -47,13 +63,17 @@ export class Load {
 
   /** Drops the requests of a worker that has exited. */
   forget(thread: number): void {
-    new SharedCounts(this.table, thread).set('inFlight', 0)
+    const counts = new SharedCounts(this.table, thread)
+    counts.set('inFlight', 0)
+    counts.set('unanswered', 0)
   }
 }
 
-/** Prefers the earliest, so that a quiet app keeps one process warm. */
+/** Open streams only break ties. After that it prefers the earliest, so that a quiet app keeps one process warm. */
 export function leastBusy<One extends { readonly load: Load }>(all: readonly One[]): One | undefined {
   let [least] = all
-  for (const one of all) if (least && one !== least && one.load.inFlight < least.load.inFlight) least = one
+  const isLess = ({ load }: One, { load: other }: One): boolean =>
+    (load.unanswered - other.unanswered || load.inFlight - other.inFlight) < 0
+  for (const one of all) if (least && one !== least && isLess(one, least)) least = one
   return least
 }

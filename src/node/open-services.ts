@@ -85,7 +85,7 @@ import type { Cleanup } from './lifecycle.ts'
 import { countLogExcess } from './log-memory.ts'
 import type { Network } from './open-network.ts'
 import type { ClusterPlace, Raft, RaftListeners } from './open-raft.ts'
-import { Outbound } from './outbound.ts'
+import { dutiesOf, Outbound } from './outbound.ts'
 import { SecretChanges } from './secret/secret-changes.ts'
 import { SecretWatch } from './secret/secret-watch.ts'
 import { Cluster } from './status/cluster-service.ts'
@@ -470,8 +470,7 @@ function createCluster(
     },
   )
   const onSteppedDown = (to: string | undefined): void => void leaderPriority.steppedDown(to)
-  const duties = [autoBackup ? 'backups' : [], changeCapture && changeCapture !== 'off' ? 'CDC' : []].flat()
-  const changes = new ClusterChanges(core, { selfId, servedBy, onSteppedDown, duties })
+  const changes = new ClusterChanges(core, { selfId, servedBy, onSteppedDown, duties: dutiesOf(init) })
   const reach = new Reach(network, self)
   const isLinked = (id: string): boolean =>
     raft.transport.stats().some((link) => link.id === id && link.connected)

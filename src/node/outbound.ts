@@ -355,3 +355,17 @@ async function checkDatabase(path: string, signal: AbortSignal, featureLevel: nu
     signal.removeEventListener('abort', end)
   }
 }
+
+/** What the node is configured to do as the leader. A replica that would do less is not promoted. */
+export function dutiesOf({
+  autoBackup,
+  changeCapture = 'off',
+}: Partial<Pick<OutboundInit, 'autoBackup' | 'changeCapture'>>): string[] {
+  const storage = autoBackup?.storage
+  const duties = {
+    backups: autoBackup,
+    'the encryption of backups': storage?.type === 's3' ? storage.serverSideEncryption : storage?.kmsKeyName,
+    CDC: changeCapture !== 'off',
+  }
+  return Object.entries(duties).flatMap(([name, isSet]) => (isSet ? name : []))
+}

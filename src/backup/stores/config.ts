@@ -10,6 +10,7 @@ export const ARCHIVE_SUFFIX = '.archive'
 const DEFAULT_REGION = 'us-east-1'
 const S3_ENCRYPTIONS = ['AES256', 'aws:kms', 'aws:kms:dsse'] as const
 const KMS_KEY_NAME = /^projects\/[^/]+\/locations\/[^/]+\/keyRings\/[^/]+\/cryptoKeys\/[^/]+$/
+const KMS_KEY_WANTED = 'like projects/P/locations/L/keyRings/R/cryptoKeys/K'
 const TYPE_WANTED = 'use "file", "s3" or "gcs"'
 
 /** Amazon S3, or an S3-compatible object store. */
@@ -84,10 +85,11 @@ const S3_SUB = fields(
     bucket: requiredText('the name of a bucket'),
     path: objectKey(),
     force_path_style: z.boolean({ error: 'must be true or false' }).nullish(),
+    // The fields for encryption may not be empty, as they would be after expanding an unset variable.
     server_side_encryption: z
-      .enum(['', ...S3_ENCRYPTIONS], { error: `must be one of ${S3_ENCRYPTIONS.join(', ')}` })
+      .enum(S3_ENCRYPTIONS, { error: `must be one of ${S3_ENCRYPTIONS.join(', ')}` })
       .nullish(),
-    sse_kms_key_id: optionalText(),
+    sse_kms_key_id: requiredText('the id of a key').nullish(),
   },
   'must be an object with "bucket" and "path"',
 ).refine((sub) => !sub.sse_kms_key_id || sub.server_side_encryption?.startsWith('aws:kms'), {
@@ -103,9 +105,9 @@ const GCS_SUB = fields(
     bucket: requiredText('the name of a bucket'),
     name: objectKey(),
     credentials_path: requiredText('the path of a JSON file with the key of a service account'),
-    kms_key_name: optionalText().refine((name) => name === undefined || KMS_KEY_NAME.test(name), {
-      error: 'must be like projects/P/locations/L/keyRings/R/cryptoKeys/K',
-    }),
+    kms_key_name: requiredText(KMS_KEY_WANTED)
+      .regex(KMS_KEY_NAME, { error: `must be ${KMS_KEY_WANTED}` })
+      .nullish(),
   },
   'must be an object with "bucket", "name" and "credentials_path"',
 )
@@ -136,7 +138,8 @@ type BucketDocument =
 /** The bucket location in a configuration document. Throws `SERVICE_CONFIG_INVALID`, naming the document as `what`. */
 export function bucketIn(what: string, { type, sub }: BucketDocument, env: Environment): StoreLocation {
   if (type === 's3') return { directory: '', name: sub.path, storage: s3Config(what, sub, env) }
-  const { bucket, name, credentials_path: credentialsPath, endpoint, kms_key_name: kmsKeyName } = sub
+  const { bucket, name, credentials_path: credentialsPath, endpoint, kms_key_name } = sub
+  const kmsKeyName = kms_key_name ?? undefined
   return { directory: '', name, storage: { type, bucket, name, credentialsPath, endpoint, kmsKeyName } }
 }
 
@@ -161,8 +164,8 @@ function s3Config(what: string, sub: z.output<typeof S3_SUB>, env: Environment):
     ...(hasKeys && sessionToken !== undefined && { sessionToken }),
     endpoint: sub.endpoint,
     ...(sub.force_path_style === true && { forcePathStyle: true }),
-    serverSideEncryption: sub.server_side_encryption || undefined,
-    kmsKeyId: sub.sse_kms_key_id,
+    serverSideEncryption: sub.server_side_encryption ?? undefined,
+    kmsKeyId: sub.sse_kms_key_id ?? undefined,
   }
 }
 

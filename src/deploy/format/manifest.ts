@@ -19,9 +19,11 @@ const ALWAYS_RESERVED_PATH = /^\/(?:v1\/(?:deploy|ready|client)|console|\.well-k
 export const SECRET_NAME = z.string().regex(/^[A-Z][A-Z0-9_]{0,99}$/, 'must be like SMTP_URL')
 export const HEALTH_PATH = z.string().regex(/^\/[!-~]*$/, 'must be a path, such as /healthz')
 
-export const PROCESSES = z.union([z.int().min(1).max(DEPLOY_LIMITS.processes), z.literal('auto')], {
-  error: `must be a number from 1 to ${DEPLOY_LIMITS.processes}, or "auto"`,
-})
+const PROCESSES_WANTED = { error: `must be a number from 1 to ${DEPLOY_LIMITS.processes}, or "auto"` }
+export const PROCESSES = z.union(
+  [z.int(PROCESSES_WANTED).min(1).max(DEPLOY_LIMITS.processes), z.literal('auto')],
+  PROCESSES_WANTED,
+)
 
 const SCHEDULE = z.strictObject({ cron: z.string().max(200), timezone: z.string().default('UTC') })
 export type AppSchedule = z.output<typeof SCHEDULE>

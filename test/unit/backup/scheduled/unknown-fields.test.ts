@@ -18,7 +18,7 @@ test.for([
     'sub has the unknown field "sse_kms_keyid": did you mean',
   ],
   [createAutoBackupConfig, s3({ sse_kms_key_id: 'k' }), 'sub.sse_kms_key_id needs "server_side_encryption"'],
-  [createAutoBackupConfig, s3({ server_side_encryption: 'yes' }), 'must be one of AES256'],
+  [createAutoBackupConfig, s3({ server_side_encryption: '$UNSET' }), 'must be one of AES256'],
   [createAutoRestoreConfig, { ...FILE, sub: { dir: '/b', nam: 'db' } }, 'did you mean "name"?'],
   [
     createChangeCaptureConfig,
