@@ -110,7 +110,8 @@ test("app - requests are counted, and logged with the gateway's", LONG, async ()
   expect((await fetch(`${site}/v1/db/schema`, asMetrics)).status).toBe(403)
   const log = () => readFileSync(at('requests'), 'utf8')
   await expect.poll(log, SLOWLY).toContain('/v1/db/schema')
-  expect(JSON.parse(log().split('\n')[0])).toMatchObject({
+  // Threads report their requests in batches, so the order may differ.
+  expect(JSON.parse(/.*throws.*/.exec(log())[0])).toMatchObject({
     app: 'shop',
     method: 'GET',
     path: '/api/throws',
