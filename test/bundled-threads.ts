@@ -19,7 +19,7 @@ import { rolldown } from 'rolldown'
 import type { Plugin } from 'vitest/config'
 
 const CACHE = fileURLToPath(new URL('../node_modules/.cache/threads/', import.meta.url))
-const FROM_SOURCE = /new URL\('(\.\/[\w/-]*worker\.ts)', import\.meta\.url\)/
+const FROM_SOURCE = /new URL\('(\.\.?\/[\w/-]*worker\.ts)', import\.meta\.url\)/
 
 interface Bundle {
   readonly url: string
@@ -28,7 +28,7 @@ interface Bundle {
 
 async function bundle(input: string): Promise<Bundle> {
   // As in the build, I/O workers get only the modules that they use. Others need LevelDB's native code.
-  const treeshake = !input.includes('src/server/') || {
+  const treeshake = !input.endsWith('io-worker.ts') || {
     moduleSideEffects: (id: string) => id === input || id.includes('node_modules'),
   }
   const made = await rolldown({ input, platform: 'node', logLevel: 'silent', treeshake })

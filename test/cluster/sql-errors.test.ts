@@ -132,8 +132,8 @@ test('SQL errors - a conflict has a reason, but no sqlCode, which applications t
 test("SQL errors - rqlite's API has details only on request, and the console always", async () => {
   const statements = ["INSERT INTO t VALUES (2, 'execute timeout')"]
   const [error, details] = ['execute timeout', { extendedCode: 1811, keptChanges: false }]
-  expect((await post('/db/execute', statements)).results).toEqual([{ error }])
-  expect((await post('/db/execute?error_details', statements)).results).toEqual([
+  expect((await post('/db/execute?errors=v1', statements)).results).toEqual([{ error }])
+  expect((await post('/db/execute?errors=v1&error_details', statements)).results).toEqual([
     { error, error_details: details },
   ])
   expect(
