@@ -1,4 +1,5 @@
 /** Saving a snapshot gives way to concurrent writes. */
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -23,7 +24,12 @@ afterEach(async () => {
 test('snapshots - saving one pauses for longer than it works', async () => {
   let nowMs = 0
   vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
-  const pauses = vi.spyOn(globalThis, 'setTimeout')
+  // Earlier test files in this worker may have left timers that renew themselves.
+  const [pauses, saving, real] = [[], new AsyncLocalStorage<number[]>(), setTimeout]
+  vi.spyOn(globalThis, 'setTimeout').mockImplementation((...call) => {
+    saving.getStore()?.push(call[1])
+    return real(...call)
+  })
   const state = {
     async *chunks() {
       for (let i = 0; i < 3; i++) {
@@ -34,7 +40,8 @@ test('snapshots - saving one pauses for longer than it works', async () => {
     release: () => {},
   }
   await new Promise<void>((resolve, reject) => {
-    snapshots.save(snapshotAt(8, 2), state, (error) => (error === undefined ? resolve() : reject(error)))
+    const done = (error) => (error === undefined ? resolve() : reject(error))
+    saving.run(pauses, () => snapshots.save(snapshotAt(8, 2), state, done))
   })
-  expect(pauses.mock.calls.map(([, ms]) => ms)).toEqual([15, 15, 15])
+  expect(pauses).toEqual([15, 15, 15])
 })
