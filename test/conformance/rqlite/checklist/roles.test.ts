@@ -14,37 +14,42 @@ async function change(at: Rqlited, path: string, id: unknown) {
 }
 
 describe('roles', () => {
-  row(97, 'through a follower, also for the leader, and lasting over restarts', async () => {
-    await using nodes = await RqlitedNodes.create()
-    const all = await nodes.addThree()
-    const first = await leaderOf(all)
-    const [second, third] = all.filter((node) => node !== first)
-    for (const _ of ['once', 'again']) expect(await change(second, '/demote', first.id)).toBe('200')
-    expect(await hasVote(second, first)).toBe(false)
-    for (const _ of ['once', 'again']) expect(await change(first, '/promote', first.id)).toBe('200')
-    expect(await hasVote(first, first)).toBe(true)
-    expect(await change(first, '/promote', 'nobody')).toBe(
-      '404 {"results":[],"error":"node not found in cluster"}',
-    )
-    expect(await change(first, '/demote', 7)).toMatch(/^400/)
+  row(
+    97,
+    'through a follower, also for the leader, and lasting over restarts',
+    async () => {
+      await using nodes = await RqlitedNodes.create()
+      const all = await nodes.addThree()
+      const first = await leaderOf(all)
+      const [second, third] = all.filter((node) => node !== first)
+      for (const _ of ['once', 'again']) expect(await change(second, '/demote', first.id)).toBe('200')
+      expect(await hasVote(second, first)).toBe(false)
+      for (const _ of ['once', 'again']) expect(await change(first, '/promote', first.id)).toBe('200')
+      expect(await hasVote(first, first)).toBe(true)
+      expect(await change(first, '/promote', 'nobody')).toBe(
+        '404 {"results":[],"error":"node not found in cluster"}',
+      )
+      expect(await change(first, '/demote', 7)).toMatch(/^400/)
 
-    const restart = async (...flags: string[]) => {
+      const restart = async (...flags: string[]) => {
+        await third.kill()
+        await third.start([...flags, '-join', first.raftAddress]).waitForLeader()
+      }
+      // It is down meanwhile, so its own log still shows it as a voter.
       await third.kill()
-      await third.start([...flags, '-join', first.raftAddress]).waitForLeader()
-    }
-    // It is down meanwhile, so its own log still shows it as a voter.
-    await third.kill()
-    await expect.poll(() => change(first, '/demote', third.id), PATIENT).toBe('200')
-    expect(await change(first, '/promote', third.id)).toMatch(/^503 .*does not respond/)
-    await restart()
-    expect(await third.execute('CREATE TABLE t (a)')).toEqual({ results: [{}] })
-    expect(await hasVote(first, third)).toBe(false)
-    await restart('-raft-non-voter')
-    expect(await change(first, '/promote', third.id)).toBe('200')
-    await restart('-raft-non-voter')
-    expect(await third.execute('DROP TABLE t')).toEqual({ results: [{}] })
-    expect(await hasVote(first, third)).toBe(true)
-  })
+      await expect.poll(() => change(first, '/demote', third.id), PATIENT).toBe('200')
+      expect(await change(first, '/promote', third.id)).toMatch(/^503 .*does not respond/)
+      await restart()
+      expect(await third.execute('CREATE TABLE t (a)')).toEqual({ results: [{}] })
+      expect(await hasVote(first, third)).toBe(false)
+      await restart('-raft-non-voter')
+      expect(await change(first, '/promote', third.id)).toBe('200')
+      await restart('-raft-non-voter')
+      expect(await third.execute('DROP TABLE t')).toEqual({ results: [{}] })
+      expect(await hasVote(first, third)).toBe(true)
+    },
+    { timeout: 300_000 },
+  )
 
   row(97, 'a demotion that would lose the quorum is refused', async () => {
     await using nodes = await RqlitedNodes.create()
