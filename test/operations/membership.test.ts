@@ -110,7 +110,7 @@ test('transfer - a cluster of one has nobody to hand over to', { timeout: TIMEOU
   await expect(nodeAt(cluster, 0).cluster.removeNode('node1')).rejects.toMatchObject({
     code: 'RAFT_CONFIG_REJECTED',
     retryable: false,
-    message: 'the last voter cannot be removed',
+    message: 'the last voter cannot be removed or demoted',
   })
   expect(await cluster.leader()).toBe(0)
 })
