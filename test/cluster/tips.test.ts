@@ -28,6 +28,7 @@ const STOCK = [
 ]
 const SELL = 'UPDATE stock SET n = n - 1 WHERE id = 1 AND n > 0'
 const MARK_SOLD_OUT = 'UPDATE stock SET n = 0 WHERE n = 0'
+const ADD = 'INSERT INTO stock (n) VALUES (0) RETURNING id'
 const LEFT = 'SELECT n FROM stock WHERE id = 1'
 
 let cluster: TestCluster
@@ -72,10 +73,10 @@ function holdCommits() {
 }
 
 /** Sells the last item, in a transaction whose commit stays in flight. */
-async function sellInFlight(connect) {
+async function sellInFlight(connect, ...more: string[]) {
   const held = holdCommits()
   const seller = connect()
-  await seller(BEGIN, SELL)
+  await seller(BEGIN, SELL, ...more)
   const committed = seller('COMMIT')
   await held.sent
   return { ...held, committed }
@@ -86,20 +87,29 @@ const isPending = async (promise) => (await Promise.race([promise, sleep(150, is
 test('tips - the next transaction starts at COMMIT, and each is an entry of its own', async () => {
   const { connect, rows, node, options } = await database()
   const drafts = vi.spyOn(DraftPool.prototype, 'begin')
+  // On a busy machine, SQLite's first start can exceed the main thread's time limit, which rules out the tip for a while.
+  const takesDraft = async () => {
+    drafts.mockClear()
+    const send = connect()
+    await send(BEGIN, SELL)
+    await send('ROLLBACK')
+    return drafts.mock.calls.length > 0
+  }
+  await expect.poll(takesDraft, { timeout: 60_000 }).toBe(false)
   const indexNow = async () => (await node.database.execute(['DELETE FROM stock WHERE 0'], options)).raftIndex
   const before = await indexNow()
   const { land, committed } = await sellInFlight(connect)
   const commits = [committed]
   for (const id of [3, 4, 5]) {
     const next = connect()
-    expect(await next(BEGIN, MARK_SOLD_OUT)).toBe(id - 2)
-    expect(await next('INSERT INTO stock (n) VALUES (0) RETURNING id')).toEqual([id])
+    expect(await next(BEGIN, 'UPDATE stock SET n = n + 1 WHERE id = 2')).toBe(1)
+    expect(await next(ADD)).toEqual([id])
     commits.push(next('COMMIT'))
   }
   expect(await isPending(Promise.race(commits))).toBe(true)
   land()
   expect(await Promise.all(commits)).toEqual([0, 0, 0, 0])
-  expect((await rows('SELECT n FROM stock')).flat()).toEqual([0, 5, 0, 0, 0])
+  expect((await rows('SELECT n FROM stock')).flat()).toEqual([0, 8, 0, 0, 0])
   expect([await indexNow(), drafts.mock.calls]).toEqual([before + 5, []])
 })
 
@@ -107,6 +117,9 @@ test.for([
   ['a read', [LEFT], [0], [1]],
   ['a read after a write', ['UPDATE stock SET n = 9 WHERE id = 2', 'SELECT sum(n) FROM stock'], [9], [10]],
   ['a count of zero', [SELL], 0, 1],
+  ['the count of an UPDATE', [MARK_SOLD_OUT], 1, 0],
+  ['the count of a DELETE', ['DELETE FROM stock WHERE n > 0'], 1, 2],
+  ['the count of an INSERT', ['INSERT INTO stock (n) SELECT n FROM stock WHERE n > 0'], 1, 2],
   ['RETURNING', ['UPDATE stock SET n = n + 7 WHERE id = 1 RETURNING n'], [7], [8]],
   ['an INSERT that reads', [`INSERT INTO stock (n) VALUES ((${LEFT})) RETURNING n`], [0], [1]],
   ['an error', [`SELECT abs(-9223372036854775807 - 1 + (${LEFT})) > 0`], 'SQLITE_ERROR', [1]],
@@ -124,12 +137,12 @@ test.for([
   }
 })
 
-test.for(['ROLLBACK', 'COMMIT'])('tips - "sold out" rests on no sale that has failed, at %s', async (end) => {
+test.for(['ROLLBACK', 'COMMIT'])('tips - a new id rests on no commit that has failed, at %s', async (end) => {
   for (const [outcome, expected] of Object.entries({ land: 0, fail: 'SQLITE_BUSY' })) {
     const { connect } = await database()
-    const sale = await sellInFlight(connect)
+    const sale = await sellInFlight(connect, ADD)
     const late = connect()
-    expect(await late(BEGIN, MARK_SOLD_OUT)).toBe(1)
+    expect(await late(BEGIN, ADD)).toEqual([4])
     const ending = late(end)
     expect(await isPending(ending)).toBe(true)
     sale[outcome]()
@@ -140,9 +153,9 @@ test.for(['ROLLBACK', 'COMMIT'])('tips - "sold out" rests on no sale that has fa
 
 test('tips - a ROLLBACK after the failure of an earlier commit is a conflict, too', async () => {
   const { connect } = await database()
-  const sale = await sellInFlight(connect)
+  const sale = await sellInFlight(connect, ADD)
   const late = connect()
-  await late(BEGIN, MARK_SOLD_OUT)
+  await late(BEGIN, ADD)
   sale.fail()
   await sale.committed
   expect(await late('ROLLBACK')).toBe('SQLITE_BUSY')
@@ -152,7 +165,7 @@ test('tips - a ROLLBACK that cannot wait for the commits before it is a conflict
   const { connect } = await database()
   const sale = await sellInFlight(connect)
   const late = connect()
-  await late(BEGIN, MARK_SOLD_OUT)
+  await late(BEGIN, ADD)
   late.options = { timeoutMs: 3_000 }
   expect(await late('ROLLBACK')).toBe('SQLITE_BUSY')
   sale.land()
@@ -183,17 +196,17 @@ test('tips - a waiter that gives up along with the holder does not keep the turn
   expect([await next(BEGIN, LEFT), await next('COMMIT')]).toEqual([[1], 0])
 })
 
-test('tips - a callback that throws "sold out" runs again if the sale has failed', async () => {
+test('tips - a callback that throws because of a new id runs again if that was wrong', async () => {
   const { connect, node, options, rows } = await database()
-  const sale = await sellInFlight(connect)
-  const counts = []
+  const sale = await sellInFlight(connect, ADD)
+  const ids = []
   await node.database.transaction(async (tx) => {
-    counts.push((await tx.query(MARK_SOLD_OUT)).rowsAffected)
+    ids.push((await tx.query(ADD)).rows[0].id)
     sale.fail()
-    if (counts.at(-1) === 1) throw new Error('sold out')
+    if (ids.at(-1) > 3) throw new Error('the stock is full')
     await tx.query(SELL)
   }, options)
-  expect([counts, await rows(LEFT)]).toEqual([[1, 0], [[0]]])
+  expect([ids, await rows(LEFT)]).toEqual([[4, 3], [[0]]])
 })
 
 test('tips - a write that slips in before a commit makes its successors start again', async () => {

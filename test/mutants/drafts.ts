@@ -56,13 +56,18 @@ export const DRAFTS: readonly Bug[] = [
       },
       {
         what: 'any RETURNING on the tip is shown at once',
-        edits: [edit(ON_TIP, 'return returnsOwnRow(step)', 'return true')],
+        edits: [edit(ON_TIP, '!returnsOwnRow(step)', 'false')],
         caughtBy: [tips('RETURNING shows nothing that has not committed')],
+      },
+      {
+        what: 'any count on the tip is shown at once',
+        edits: [edit(ON_TIP, 'return isSureCount(', 'return true || isSureCount(')],
+        caughtBy: [tips('the count of an UPDATE shows nothing that has not committed')],
       },
       {
         what: 'a ROLLBACK on the tip does not wait for the commits before it',
         edits: [edit(ON_TIP, 'return (await this.#isFounded())', 'return true')],
-        caughtBy: [tips('"sold out" rests on no sale that has failed, at ROLLBACK')],
+        caughtBy: [tips('a new id rests on no commit that has failed, at ROLLBACK')],
       },
       {
         what: "a draft's version is only pinned while a statement runs",
