@@ -151,7 +151,7 @@ export const RULES: readonly Bug[] = [
       },
       {
         what: 'no check that an answering majority remains',
-        edits: [edit(CHANGES, '        await this.checkLeaving(id, remaining)\n', '')],
+        edits: [edit(CHANGES, '    await this.checkLeaving(id, limits)\n', '')],
         caughtBy: [unit(CHANGES_TESTS, 'reaping - not if no majority of answering nodes would be left')],
       },
       {

@@ -7,7 +7,7 @@ import type { Authorizer } from '../../api/access/index.ts'
 import type { CallOptions, ClusterService, Removed, TransferOptions, Transferred } from '../../api/index.ts'
 import { DebrosError, errorMessage, hasErrorCode, type Logger, NEWEST_LEVEL } from '../../base/index.ts'
 import type { PeerAddress, Rpc } from '../../p2p/index.ts'
-import type { ConfigChange, Member } from '../../raft/index.ts'
+import type { Member } from '../../raft/index.ts'
 import {
   checkName,
   decodeFrame,
@@ -21,6 +21,7 @@ import { principalToWire } from '../codec/principal-codec.ts'
 import { type CallLimits, type Consensus, callAborted, callTimeout, limitsOf } from '../consensus.ts'
 import { checkCaller, principalIn } from '../log/forwarded.ts'
 import { notLeader, type Router } from '../log/router.ts'
+import { type ChangePlan, changeMembership } from './change-membership.ts'
 import { askNodeInfo } from './node-info.ts'
 
 const TRANSFER = 'cluster/transfer'
@@ -241,26 +242,14 @@ export class ClusterChanges {
    */
   async #remove(id: string, limits: CallLimits): Promise<boolean> {
     const { consensus, logger } = this.#components
-    const deadlineMs = performance.now() + limits.timeoutMs
-    for (;;) {
-      const remaining = { ...limits, timeoutMs: Math.max(1, deadlineMs - performance.now()) }
-      if (!consensus.isLeader) throw notLeader()
-      const { config } = consensus
-      if (config.members.some((member) => member.id === id)) {
-        await this.checkLeaving(id, remaining)
-        if (id === this.#init.selfId) await this.#stepDownForRemoval(remaining)
-        if (consensus.config !== config) continue // the check is outdated
-        if (await this.#tryChange({ type: 'remove', id }, remaining, deadlineMs)) {
-          logger.info({ id }, `node ${id} was removed from the cluster`)
-          return true
-        }
-      } else if (consensus.configCommitted) {
-        return false
-      }
-      // Another change is under way, perhaps this same one from an earlier call.
-      if (performance.now() > deadlineMs) throw callTimeout(limits.timeoutMs, 'unknown')
-      await sleep(POLL_MS)
+    const plan: ChangePlan = async (remaining) => {
+      if (!consensus.config.members.some((member) => member.id === id)) return []
+      await this.#prepareLeaving(id, remaining)
+      return [{ type: 'remove', id }]
     }
+    const isRemoved = await changeMembership(consensus, plan, limits)
+    if (isRemoved) logger.info({ id }, `node ${id} was removed from the cluster`)
+    return isRemoved
   }
 
   /** Runs on the leader. A promotion only records the wish: Raft gives the vote once the node has caught up. */
@@ -268,26 +257,36 @@ export class ClusterChanges {
     const { consensus, logger } = this.#components
     const deadlineMs = performance.now() + limits.timeoutMs
     const voter = change === 'promote'
-    for (let isRecorded = false; ; await sleep(POLL_MS)) {
-      const remaining = { ...limits, timeoutMs: Math.max(1, deadlineMs - performance.now()) }
-      if (!consensus.isLeader) throw notLeader()
-      const { config } = consensus
-      const member = config.members.find((one) => one.id === id)
+    const state = (): { member: Member; isRecorded: boolean; hasVote: boolean } => {
+      const member = consensus.config.members.find((one) => one.id === id)
       if (member === undefined) throw unknownNode()
-      const hasVote = config.voters.includes(id)
-      if (member.voter === voter && hasVote === voter && consensus.configCommitted) return
-      if (member.voter !== voter || (hasVote && !voter)) {
-        if (isRecorded) throw rejected(`another request has changed node ${id} meanwhile`, true)
-        if (id !== this.#init.selfId) await this.#checkMember(member, voter, remaining)
-        if (!voter) await this.checkLeaving(id, remaining)
-        if (!voter && id === this.#init.selfId) await this.#stepDownForRemoval(remaining)
-        if (consensus.config !== config) continue // the checks are outdated
-        const wish = { type: 'add', member: { ...member, voter } } as const
-        isRecorded = await this.#tryChange(voter ? wish : { type: 'demote', id }, remaining, deadlineMs)
-        if (isRecorded) logger.info({ id }, `node ${id} was ${change}d on request`)
-      } else if (limits.signal?.aborted) throw callAborted('unknown', limits.signal.reason)
-      else if (performance.now() > deadlineMs) throw callTimeout(limits.timeoutMs, 'unknown')
+      const hasVote = consensus.config.voters.includes(id)
+      return { member, hasVote, isRecorded: member.voter === voter && (voter || !hasVote) }
     }
+    const plan: ChangePlan = async (remaining) => {
+      const { member, isRecorded } = state()
+      if (isRecorded) return []
+      if (id !== this.#init.selfId) await this.#checkMember(member, voter, remaining)
+      if (voter) return [{ type: 'add', member: { ...member, voter } }]
+      await this.#prepareLeaving(id, remaining)
+      return [{ type: 'demote', id }]
+    }
+    if (await changeMembership(consensus, plan, limits))
+      logger.info({ id }, `node ${id} was ${change}d on request`)
+    while (voter) {
+      if (!consensus.isLeader) throw notLeader()
+      const { isRecorded, hasVote } = state()
+      if (!isRecorded) throw rejected(`another request has changed node ${id} meanwhile`, true)
+      if (hasVote && consensus.configCommitted) return
+      if (limits.signal?.aborted) throw callAborted('unknown', limits.signal.reason)
+      if (performance.now() > deadlineMs) throw callTimeout(limits.timeoutMs, 'unknown')
+      await sleep(POLL_MS)
+    }
+  }
+
+  async #prepareLeaving(id: string, limits: CallLimits): Promise<void> {
+    await this.checkLeaving(id, limits)
+    if (id === this.#init.selfId) await this.#stepDownForRemoval(limits)
   }
 
   async #checkMember(member: Member, getsVote: boolean, { signal }: CallLimits): Promise<void> {
@@ -304,18 +303,6 @@ export class ClusterChanges {
     if (lacking === '') return
     const advice = "restart it with the voters' settings for that, and without --raft-non-voter"
     throw rejected(`${lacking} would stop whenever node ${id} leads; ${advice}`, false)
-  }
-
-  /** Returns false if another membership change must finish first. */
-  async #tryChange(change: ConfigChange, limits: CallLimits, deadlineMs: number): Promise<boolean> {
-    try {
-      await this.#components.consensus.changeMembership([change], limits)
-      return true
-    } catch (error) {
-      const mayWait = error instanceof DebrosError && error.code === 'RAFT_CONFIG_REJECTED' && error.retryable
-      if (!mayWait || performance.now() > deadlineMs) throw error
-      return false
-    }
   }
 
   /**

@@ -2,12 +2,12 @@
  * The leader's side of joining: validates the request of a node that has proven that it knows the cluster secret, and
  * changes the membership accordingly.
  */
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { Authorizer } from '../../api/access/index.ts'
 import { type Counters, DebrosError, FIRST_LEVEL, type Logger, otherRevision } from '../../base/index.ts'
 import type { JoinRequest, JoinResponse, PeerAddress, RpcContext } from '../../p2p/index.ts'
-import type { ConfigChange, Member } from '../../raft/index.ts'
+import type { Member } from '../../raft/index.ts'
 import { type CallLimits, type Consensus, callAborted } from '../consensus.ts'
+import { type ChangePlan, changeMembership } from './change-membership.ts'
 import type { Duplicates } from './duplicates.ts'
 import type { Accepted } from './join-cluster.ts'
 import { checkMembersReachable, type Reach } from './reach.ts'
@@ -15,7 +15,6 @@ import type { ReplacedKeys } from './replaced-keys.ts'
 
 /** How long a change of the membership may take, including the wait for other changes. */
 const CHANGE_TIMEOUT_MS = 10_000
-const CHANGE_RETRY_MS = 20
 
 /**
  * The timeout for confirming leadership during a membership lookup. After it, the leader responds with an unconfirmed
@@ -225,7 +224,7 @@ export class JoinResponder {
   async #add(wanted: Member): Promise<void> {
     const { id, address, voter } = wanted
     this.#checkAddress(wanted)
-    await this.#change([{ type: 'add', member: wanted }])
+    await this.#change(async () => [{ type: 'add', member: wanted }])
     this.#components.logger.info({ id, address, voter }, `node ${id} joined`)
   }
 
@@ -242,33 +241,23 @@ export class JoinResponder {
     // The node's key proves its identity, so it may change its address. Changing its voter status needs a permission.
     if (known.voter !== voter) this.#checkPermission(request)
     if (known.address !== address) this.#checkAddress(wanted)
-    if (losesVote) await this.#components.checkLeaving(id, { timeoutMs: CHANGE_TIMEOUT_MS })
+    await this.#change(async (limits) => {
+      // The permission was checked, and the role chosen, for the member as it was.
+      if (consensus.config.members.find((member) => member.id === id)?.voter !== known.voter) {
+        const message = `another request has changed node ${id} meanwhile`
+        throw new DebrosError('RAFT_CONFIG_REJECTED', message, { retryable: true })
+      }
+      const add = { type: 'add', member: wanted } as const
+      if (voter || !consensus.config.voters.includes(id)) return [add]
+      await this.#components.checkLeaving(id, limits)
+      return [add, { type: 'demote', id }]
+    })
     if (known.address !== address) counters.add('store', 'num_removed_before_joins')
-    await this.#change([
-      { type: 'add', member: wanted },
-      ...(losesVote ? [{ type: 'demote', id } as const] : []),
-    ])
     logger.info({ id, address, voter }, `node ${id} rejoined with a new address or voter status`)
   }
 
-  /**
-   * Changes the membership, first waiting for any change in progress, such as the promotion of a node that joined
-   * earlier.
-   */
-  async #change(changes: readonly ConfigChange[]): Promise<void> {
-    const deadlineMs = performance.now() + CHANGE_TIMEOUT_MS
-    for (;;) {
-      const timeoutMs = Math.max(1, deadlineMs - performance.now())
-      try {
-        await this.#components.consensus.changeMembership(changes, { timeoutMs })
-        return
-      } catch (error) {
-        const mayWait =
-          error instanceof DebrosError && error.code === 'RAFT_CONFIG_REJECTED' && error.retryable
-        if (!mayWait || timeoutMs <= CHANGE_RETRY_MS) throw error
-        await sleep(CHANGE_RETRY_MS)
-      }
-    }
+  #change(plan: ChangePlan): Promise<boolean> {
+    return changeMembership(this.#components.consensus, plan, { timeoutMs: CHANGE_TIMEOUT_MS })
   }
 
   #checkPermission({ credentials, nodeId, voter }: JoinRequest): void {
@@ -320,7 +309,7 @@ export class JoinResponder {
     )
     // First, because after the removal nothing shows that the successor's next request is a replacement.
     if (known.peerId !== successor.peerId) await this.#components.replacedKeys.add(known)
-    await this.#change([{ type: 'remove', id: known.id }])
+    await this.#change(async () => [{ type: 'remove', id: known.id }])
   }
 
   #leader(): PeerAddress | undefined {

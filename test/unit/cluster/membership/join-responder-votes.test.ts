@@ -5,7 +5,6 @@ import {
   JoinResponder,
   type JoinResponderComponents,
 } from '../../../../src/cluster/membership/join-responder.ts'
-import type { JoinRequest } from '../../../../src/p2p/index.ts'
 import type { ConfigChange } from '../../../../src/raft/index.ts'
 
 const authorizer = createAuthorizer(
@@ -18,7 +17,7 @@ const authorizer = createAuthorizer(
 const REPLICA = { id: 'r', peerId: 'key of r', address: 'r:1', voter: false }
 
 /** A leader whose read replica `r` sends another request, with the changes in `as`. */
-function leader(): { ask: (as: Partial<JoinRequest>) => Promise<unknown>; changes: ConfigChange[] } {
+function leader(checkLeaving = async () => {}) {
   const changes: ConfigChange[] = []
   const config = {
     members: [{ id: 'n', peerId: 'key of n', address: 'n:1', voter: true }, REPLICA],
@@ -30,7 +29,7 @@ function leader(): { ask: (as: Partial<JoinRequest>) => Promise<unknown>; change
   }
   const components = {
     ...{ consensus, authorizer, counters: new Counters(), logger: silentLogger },
-    checkLeaving: async () => {},
+    checkLeaving,
     duplicates: { check: async () => {} },
     replacedKeys: { has: async () => false, add: async () => {} },
     reach: { check: async () => {} },
@@ -46,6 +45,7 @@ function leader(): { ask: (as: Partial<JoinRequest>) => Promise<unknown>; change
         { remoteHost: '127.0.0.1' },
       ),
     changes,
+    consensus,
   }
 }
 
@@ -64,4 +64,22 @@ test('join responder - a member reports its own address, and needs no permission
   const { ask, changes } = leader()
   await ask({ address: 'r:2' })
   expect(changes).toEqual([{ type: 'add', member: { ...REPLICA, address: 'r:2' } }])
+})
+
+const configOf = (...voters: string[]) => ({
+  members: voters.map((id) => ({ id, peerId: `key of ${id}`, address: `${id}:1`, voter: true })),
+  ...{ voters, learners: [] },
+})
+
+test.for([
+  ['the quorum is checked again', configOf('n', 'r', 'down'), 'no majority'],
+  ['a removed node is not added', configOf('n', 'x', 'down'), 'changed node r meanwhile'],
+])('join responder - if the membership changes as a voter gives up its vote, %s', async ([, next, error]) => {
+  const { ask, changes, consensus } = leader(async () => {
+    if (consensus.config === next) throw new Error('no majority')
+    consensus.config = next
+  })
+  consensus.config = configOf('n', 'r', 'x', 'down')
+  await expect(ask({ credentials: { username: 'reader', password: 'right' } })).rejects.toThrow(error)
+  expect(changes).toEqual([])
 })
