@@ -67,7 +67,7 @@ ingress:
   tlsSecretName: ''
   annotations: {}
 
-# Automatic backups and the off-site archive, with the fields of docs/operating/backup.md. For example:
+# Automatic backups and the off-site archive, with the fields of docs/operating/automatic-backups.md. For example:
 #   {type: s3, interval: 1h, sub: {region: eu-west-1, bucket: my-backups, path: debros/db.sqlite.gz}}
 backup: {}
 

@@ -112,7 +112,7 @@ function stranded({ found }: Answering): Finding[] {
   return (found.archive?.copyStranded ?? []).map((id) => ({
     kind: 'data',
     problem: `the cluster has gone back to older data, as if its disks were reset. Its later writes are only in timeline ${id} of the off-site archive, unless a copy of the cluster wrote that`,
-    next: `before a bucket's lifecycle rule deletes them, restore them with "debros restore --from BACKUP.json --timeline ${id}" (see docs/operating/point-in-time-recovery.md#stranded-timelines). Then, or to give them up, run "debros cluster up --ignore-archive", or "debros restore --from BACKUP.json --give-up ${id}"`,
+    next: `before a bucket's lifecycle rule deletes them, restore them with "debros restore --from BACKUP.json --timeline ${id}" (see docs/operating/automatic-backups.md#stranded-timelines). Then, or to give them up, run "debros cluster up --ignore-archive", or "debros restore --from BACKUP.json --give-up ${id}"`,
   }))
 }
 

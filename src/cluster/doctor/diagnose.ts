@@ -213,7 +213,7 @@ function upgrades(answering: readonly Answering[]): Finding[] {
   return waiting.map(({ id, found }) => ({
     kind: 'versions',
     problem: `${id} ${found.upgradeProblem}`,
-    next: 'do that; the level then rises by itself (docs/operating/README.md#older-releases)',
+    next: 'do that; the level then rises by itself (docs/operating/upgrading.md#older-releases)',
   }))
 }
 
