@@ -116,6 +116,8 @@ test('tips - the next transaction starts at COMMIT, and each is an entry of its 
 test.for([
   ['a read', [LEFT], [0], [1]],
   ['a read after a write', ['UPDATE stock SET n = 9 WHERE id = 2', 'SELECT sum(n) FROM stock'], [9], [10]],
+  ['a read after a write that undoes the sale', ['UPDATE stock SET n = n + 1', LEFT], [1], [2]],
+  ['a count after such a write', ['UPDATE stock SET n = n + 1', 'DELETE FROM stock WHERE n = 1'], 1, 0],
   ['a count of zero', [SELL], 0, 1],
   ['the count of an UPDATE', [MARK_SOLD_OUT], 1, 0],
   ['the count of a DELETE', ['DELETE FROM stock WHERE n > 0'], 1, 2],
@@ -149,6 +151,27 @@ test.for(['ROLLBACK', 'COMMIT'])('tips - a new id rests on no commit that has fa
     expect(await ending).toBe(expected)
     expect(await late(LEFT), 'the connection is usable').toEqual([outcome === 'land' ? 0 : 1])
   }
+})
+
+test('tips - a read waits only for the writes that reach its table, as through a trigger', async () => {
+  const { connect, node, options } = await database()
+  await node.database.transaction(
+    [
+      'CREATE TABLE IF NOT EXISTS notes (text)',
+      'CREATE TABLE IF NOT EXISTS refunds (id)',
+      'CREATE TRIGGER IF NOT EXISTS restock AFTER INSERT ON refunds BEGIN UPDATE stock SET n = n + 1; END',
+    ],
+    options,
+  )
+  const sale = await sellInFlight(connect)
+  const late = connect()
+  expect(await late(BEGIN, "INSERT INTO notes VALUES ('a')", 'SELECT n FROM stock WHERE id = 2')).toEqual([5])
+  await late('INSERT INTO refunds VALUES (1)')
+  const reading = late(LEFT)
+  expect(await isPending(reading)).toBe(true)
+  sale.fail()
+  expect([await reading, await late('ROLLBACK')]).toEqual([[2], 0])
+  await node.database.transaction(['DROP TABLE refunds'], options)
 })
 
 test('tips - a ROLLBACK after the failure of an earlier commit is a conflict, too', async () => {

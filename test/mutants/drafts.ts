@@ -60,6 +60,11 @@ export const DRAFTS: readonly Bug[] = [
         caughtBy: [tips('RETURNING shows nothing that has not committed')],
       },
       {
+        what: "a read on the tip is compared with a version that lacks the transaction's own writes",
+        edits: [edit('src/sql/drafts/tip.ts', 'overlaps === false', 'true')],
+        caughtBy: [tips('a read after a write that undoes the sale shows nothing that has not committed')],
+      },
+      {
         what: 'any count on the tip is shown at once',
         edits: [edit(ON_TIP, 'return isSureCount(', 'return true || isSureCount(')],
         caughtBy: [tips('the count of an UPDATE shows nothing that has not committed')],

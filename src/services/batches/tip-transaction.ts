@@ -3,8 +3,8 @@
  * in flight, and continues as a draft.
  *
  * The tip has commits that may yet fail. So a caller gets no row and no outcome that depends on them, until they have
- * taken effect. Only the row of a plain INSERT is given at once: the commit's digests cover it, and a transaction that
- * ends in another way waits, and fails if it was wrong.
+ * taken effect. Only a write's success and a plain INSERT's row are given at once: the commit's digests cover them, and a
+ * transaction that ends in another way waits, and fails if they were wrong.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { unconfirmed } from '../../api/index.ts'
@@ -207,8 +207,7 @@ export class TipTransaction implements LineTransaction, Draft, Lease {
 /** Whether the result may be given while the commits before it could still fail. */
 function mayShow(tip: Tip, step: BatchStep, result: Extract<StepResult, { kind: 'done' }>): boolean {
   if (result.lastInsertId !== undefined) {
-    // Zero is how apps learn of "sold out", and the applied version lacks the transaction's own writes.
-    if (result.rowsAffected === 0 || (result.columns.length > 0 && !returnsOwnRow(step))) return false
+    if (result.columns.length > 0 && !returnsOwnRow(step)) return false
     return isSureCount(step, result.rowsAffected, (query) => {
       const counted = tip.readApplied(query)
       return counted?.kind === 'done' ? counted.values[0]?.[0] : undefined

@@ -34,7 +34,7 @@ function measureOf(sql: string): Measure {
   if (verb === undefined || second === undefined) return null
   if (verb.word === 'insert' || verb.word === 'replace') {
     const values = find('values')
-    if (values === undefined || find('select') || find('where')) return null
+    if (values === undefined || ['select', 'where', 'ignore', 'nothing'].some(find)) return null
     const rest = outer.slice(outer.indexOf(values) + 1)
     const end = rest.findIndex(({ word }) => word !== '')
     return 1 + (end < 0 ? rest : rest.slice(0, end)).filter(({ symbol }) => symbol === ',').length
