@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { DebrosError } from '../../base/index.ts'
 import type { ConfigChange } from '../../raft/index.ts'
-import { type CallLimits, type Consensus, callTimeout } from '../consensus.ts'
+import { type CallLimits, type Consensus, callAborted, callTimeout } from '../consensus.ts'
 import { notLeader } from '../log/router.ts'
 
 const POLL_MS = 10
@@ -36,6 +36,7 @@ export async function changeMembership(
         if (!mayWait || performance.now() > deadlineMs) throw error
       }
     } else if (consensus.configCommitted) return false
+    else if (limits.signal?.aborted) throw callAborted('unknown', limits.signal.reason)
     // The change that is under way may be this same one, from an earlier call.
     else if (performance.now() > deadlineMs) throw callTimeout(limits.timeoutMs, 'unknown')
     await sleep(POLL_MS)

@@ -230,20 +230,25 @@ export class ClusterChanges {
    */
   async removeSilent(id: string, limits: CallLimits): Promise<boolean> {
     await this.#components.consensus.readIndex(limits)
-    if ((await this.#responsiveMembers(limits)).has(id)) {
-      throw rejected(`node ${id} responds to requests, although the leader does not hear from it`, true)
-    }
-    return await this.#remove(id, limits)
+    return await this.#remove(id, limits, async (remaining) => {
+      if ((await this.#responsiveMembers(remaining)).has(id) || this.#components.consensus.hears(id))
+        throw rejected(`node ${id} responds to requests, although the leader did not hear from it`, true)
+    })
   }
 
   /**
    * Removes a member; runs on the leader. Resolves once the removal is committed, or with false if there was no such
    * member.
    */
-  async #remove(id: string, limits: CallLimits): Promise<boolean> {
+  async #remove(
+    id: string,
+    limits: CallLimits,
+    check?: (limits: CallLimits) => Promise<void>,
+  ): Promise<boolean> {
     const { consensus, logger } = this.#components
     const plan: ChangePlan = async (remaining) => {
       if (!consensus.config.members.some((member) => member.id === id)) return []
+      await check?.(remaining)
       await this.#prepareLeaving(id, remaining)
       return [{ type: 'remove', id }]
     }

@@ -309,7 +309,10 @@ export class JoinResponder {
     )
     // First, because after the removal nothing shows that the successor's next request is a replacement.
     if (known.peerId !== successor.peerId) await this.#components.replacedKeys.add(known)
-    await this.#change(async () => [{ type: 'remove', id: known.id }])
+    // An operator or the reaper may have removed it meanwhile.
+    const isMember = (): boolean =>
+      this.#components.consensus.config.members.some(({ id }) => id === known.id)
+    await this.#change(async () => (isMember() ? [{ type: 'remove', id: known.id }] : []))
   }
 
   #leader(): PeerAddress | undefined {

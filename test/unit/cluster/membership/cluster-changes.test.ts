@@ -8,10 +8,7 @@ import {
 import { NodeInfo } from '../../../../src/wire/index.ts'
 
 /** Three voters as seen by their leader `n1`. `n3` does not take part in Raft, but may answer calls. */
-function leader(
-  reachable: readonly string[],
-  { isConfirmed = true } = {},
-): { changes: ClusterChanges; removed: string[] } {
+function leader(reachable: readonly string[], { isConfirmed = true } = {}) {
   const ids = ['n1', 'n2', 'n3']
   const removed: string[] = []
   const components = {
@@ -35,7 +32,8 @@ function leader(
     ...{ authorizer: ALLOW_ALL, logger: silentLogger },
     // Other members are not used when the leader itself removes a node.
   } as unknown as ClusterChangesComponents
-  return { changes: new ClusterChanges(components, { selfId: 'n1', servedBy: () => 'n1' }), removed }
+  const changes = new ClusterChanges(components, { selfId: 'n1', servedBy: () => 'n1' })
+  return { changes, removed, ...components }
 }
 
 test('reaping - only a node that does not answer is removed', async () => {
@@ -48,6 +46,20 @@ test('reaping - only a node that does not answer is removed', async () => {
     retryable: true,
   })
   expect(there.removed).toEqual([])
+})
+
+test('reaping - not a node that rejoins while its old address is asked', async () => {
+  const reachable = ['n1', 'n2']
+  const { changes, removed, consensus, rpc } = leader(reachable)
+  const { call } = rpc
+  rpc.call = (member) =>
+    call(member).finally(() => {
+      if (member.id !== 'n3' || reachable.includes('n3')) return
+      reachable.push('n3')
+      consensus.config = { ...consensus.config }
+    })
+  await expect(changes.removeSilent('n3', { timeoutMs: 1_000 })).rejects.toThrow('responds to requests')
+  expect(removed).toEqual([])
 })
 
 test('reaping - not by a leader without the confirmation of a majority of all nodes', async () => {
