@@ -28,7 +28,9 @@ const SECTIONS: readonly Section[] = [
     peers: ['postgres', 'sqlite'],
     headlines: [
       ...['one-pages-32', 'one-pages-1', 'one-prepared', 'one-file', 'next-pages-32'].map((id) => ({ id })),
-      ...['one-mixed', 'one-writes-1', 'three-pages-32', 'three-mixed'].map((id) => ({ id })),
+      ...['one-mixed', 'one-writes-32', 'one-writes-1', 'three-pages-32', 'three-mixed'].map((id) => ({
+        id,
+      })),
       { id: 'one-pages-32', label: 'One node: Memory, with the app', of: 'memory' },
     ],
   },
