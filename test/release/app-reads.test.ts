@@ -76,7 +76,7 @@ test('app reads - end as soon as the key is revoked', async () => {
     const response = await fetch(`http://localhost:${node.port}/held`)
     const name = `server code on node${nodes.indexOf(node) + 1}`
     const keys = await admin.keys().list()
-    await admin.keys().revoke(keys.findLast((key) => key.name === name).id)
+    await admin.keys().revoke(keys.find((key) => key.name === name && key.revokedMs === undefined).id)
     const revokedMs = Date.now()
     // The process that holds the response still has the old key, and is not stopped while it responds.
     const [lastReadMs, error] = JSON.parse(await response.text())
