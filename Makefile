@@ -56,7 +56,7 @@ test: install ## Build and run the first tier of tests; see docs/internals/testi
 test-changed: install ## Pass the tests that your changes can reach, the nearest first, within a minute
 	@$(NPM_RUN) test:changed
 
-bench: install ## Measure the tables of docs/performance.md (20 minutes; needs PostgreSQL and nginx; ETCD=PATH RQLITED=PATH)
+bench: install ## Measure the tables of docs/performance.md (30 minutes; needs PostgreSQL and nginx; ETCD=PATH RQLITED=PATH)
 	$(NPM_RUN) bench -- pages overview --short --pairs 4 --fetch-peers --out bench/results \
 		$(if $(ETCD),--etcd $(ETCD)) $(if $(RQLITED),--rqlited $(RQLITED))
 
