@@ -87,7 +87,8 @@ export async function watchNodes(
   while (!signal.aborted) {
     const failure = await ask(signal).then(
       () => undefined,
-      (error: unknown) => errorMessage(error),
+      // A gateway needs no key of its own to forward its callers' requests.
+      (error: unknown) => (hasErrorCode(error, 'AUTH_REQUIRED') ? undefined : errorMessage(error)),
     )
     if (signal.aborted) return
     if (isServed && failure !== undefined)
