@@ -157,9 +157,9 @@ test('tips - a read waits only for the writes that reach its table, as through a
   const { connect, node, options } = await database()
   await node.database.transaction(
     [
-      'CREATE TABLE IF NOT EXISTS notes (text)',
-      'CREATE TABLE IF NOT EXISTS refunds (id)',
-      'CREATE TRIGGER IF NOT EXISTS restock AFTER INSERT ON refunds BEGIN UPDATE stock SET n = n + 1; END',
+      'CREATE TABLE notes (text)',
+      'CREATE TABLE refunds (id)',
+      'CREATE TRIGGER restock AFTER INSERT ON refunds BEGIN UPDATE stock SET n = n + 1; END',
     ],
     options,
   )
@@ -171,7 +171,7 @@ test('tips - a read waits only for the writes that reach its table, as through a
   expect(await isPending(reading)).toBe(true)
   sale.fail()
   expect([await reading, await late('ROLLBACK')]).toEqual([[2], 0])
-  await node.database.transaction(['DROP TABLE refunds'], options)
+  await node.database.transaction(['DROP TABLE refunds', 'DROP TABLE notes'], options)
 })
 
 test('tips - a ROLLBACK after the failure of an earlier commit is a conflict, too', async () => {
@@ -384,7 +384,8 @@ test('tips - transactions have the same results as one after the other in SQLite
     await Promise.all(endings)
     for (const sql of CONTENTS) expect(await rows(sql)).toEqual(onAlone(sql))
   })
-  await fc.assert(property, { numRuns: runs(6) })
+  // A failed run leaves a transaction open, so shrinking would only time out.
+  await fc.assert(property, { numRuns: runs(6), endOnFailure: true })
 })
 
 test('tips - an idle transaction keeps its turn, and then goes on with its snapshot', {
