@@ -57,7 +57,7 @@ export const DRAFTS: readonly Bug[] = [
       {
         what: 'any RETURNING on the tip is shown at once',
         edits: [edit(ON_TIP, '!returnsOwnRow(step)', 'false')],
-        caughtBy: [tips('RETURNING shows nothing that has not committed')],
+        caughtBy: [tips('an INSERT that reads shows nothing that has not committed')],
       },
       {
         what: "a read on the tip is compared with a version that lacks the transaction's own writes",
